@@ -1,6 +1,7 @@
 """The build hook that puts the agent into a wheel, and tags the wheel for the system that can run that agent.
 
-It compiles the agent, unless the variable STARLING_WHEEL_AGENT names one that is built already.
+The wheel also gets the agents for Linux, which starling run copies to hosts. The hook compiles all of them, unless the
+variable STARLING_WHEEL_AGENT names one that is built already, with the others beside it.
 """
 
 from __future__ import annotations
@@ -35,17 +36,20 @@ class AgentHook(BuildHookInterface):
         if given := os.environ.get("STARLING_WHEEL_AGENT"):
             agent = pathlib.Path(self._folder.name, "starling")
             shutil.copyfile(given, agent)
+            for other in pathlib.Path(given).parent.glob("starling-linux-*"):
+                shutil.copy(other, self._folder.name)
             if (notices := pathlib.Path(given).with_name("NOTICES")).is_file():
                 build_data["extra_metadata"][str(notices)] = notices.name
         else:
-            agent = compile_agent(pathlib.Path(self._folder.name))
-        agent.chmod(0o755)
+            agent = compile_agents(pathlib.Path(self._folder.name))
         tag = platform_tag(agent.read_bytes())
         if given and not tag:
             sys.exit(f"{given} is no static program for Linux or macOS on amd64 or arm64: build it with CGO_ENABLED=0")
         build_data["tag"] = "py3-none-" + (tag or re.sub(r"[-.]", "_", sysconfig.get_platform()))
         build_data["pure_python"] = False
-        build_data["shared_scripts"][str(agent)] = agent.name
+        for program in sorted(agent.parent.iterdir()):
+            program.chmod(0o755)
+            build_data["shared_scripts"][str(program)] = program.name
         if version != "editable":  # there the module would hide the package
             build_data["force_include"][str(ROOT / "scripts" / "wheel" / "damaged.py")] = "starling.py"
 
@@ -53,8 +57,18 @@ class AgentHook(BuildHookInterface):
         self._folder.cleanup()
 
 
-def compile_agent(folder: pathlib.Path) -> pathlib.Path:
-    """Build the agent into an empty folder, or exit with the next step."""
+def compile_agents(folder: pathlib.Path) -> pathlib.Path:
+    """Build the agents into an empty folder, and return the one for this machine."""
+    compile_agent(f"{folder}{os.sep}")
+    own = next(folder.iterdir())
+    for machine in ELF_MACHINES.values():
+        if f"manylinux2014_{machine}" not in platform_tag(own.read_bytes()):
+            compile_agent(str(folder / f"starling-linux-{GOARCH[machine]}"), GOOS="linux", GOARCH=GOARCH[machine])
+    return own
+
+
+def compile_agent(output: str, **target: str) -> None:
+    """Build an agent, or exit with the next step."""
     needed = re.findall(r"(?m)^go (\S+)", (ROOT / "go.mod").read_text(encoding="utf-8"))[0]
     advice = (
         f"Install Go {needed} or newer from https://go.dev/dl and try again, or install a wheel, which needs no Go."
@@ -65,10 +79,9 @@ def compile_agent(folder: pathlib.Path) -> pathlib.Path:
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off"}  # starling run copies the agent, so it must be static
     if platform.machine() in GOARCH:  # on a Mac, Python and Go can have different architectures
         env.setdefault("GOARCH", GOARCH[platform.machine()])
-    command = [go, "build", "-ldflags=-s -w", "-o", f"{folder}{os.sep}", "./cmd/starling"]
-    if subprocess.run(command, cwd=ROOT, env=env, check=False).returncode:
+    command = [go, "build", "-ldflags=-s -w", "-o", output, "./cmd/starling"]
+    if subprocess.run(command, cwd=ROOT, env=env | target, check=False).returncode:
         sys.exit(f"{go} could not compile the agent. It needs the network to download Go modules.\n{advice}")
-    return next(folder.iterdir())
 
 
 def platform_tag(program: bytes) -> str:

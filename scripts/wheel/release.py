@@ -11,6 +11,7 @@ import io
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -76,9 +77,12 @@ def pack(folder: pathlib.Path, target: str) -> list[pathlib.Path]:
         write_zip(folder / f"{name}.zip", [folder / target / "starling.exe", ROOT / "LICENSE", notices])
         return [folder / f"{name}.zip"]
     program = folder / target / "starling"
+    programs = {program: 0o755}
+    for other in sorted(set(folder.glob("linux-*/starling")) - {program}):  # for the hosts of starling run
+        programs[shutil.copyfile(other, program.with_name(f"starling-{other.parent.name}"))] = 0o755
     os.environ["STARLING_WHEEL_AGENT"] = str(program)
     (wheel,) = builder.build(directory=str(folder), versions=["standard"])
-    write_tar(folder / f"{name}.tar.gz", {program: 0o755, ROOT / "LICENSE": 0o644, notices: 0o644})
+    write_tar(folder / f"{name}.tar.gz", {**programs, ROOT / "LICENSE": 0o644, notices: 0o644})
     return [folder / f"{name}.tar.gz", pathlib.Path(wheel)]
 
 

@@ -44,7 +44,10 @@ class Venv:
         self.env["PATH"] = f"{self.bin}:{tools}"
 
     def add_go(self):
-        (self.bin / "go").symlink_to(shutil.which("go"))
+        # Nothing runs the agents for other systems here.
+        unoptimised = f"""[ "$GOOS" ] && GOFLAGS="'{UNOPTIMISED}'" """
+        (self.bin / "go").write_text(f'#!/bin/sh\n{unoptimised}\nexec {shutil.which("go")} "$@"\n')
+        (self.bin / "go").chmod(0o755)
         # Go compiles the module's own packages again in pip's folder, which is quicker without optimisation.
         own = UNOPTIMISED.replace("all", run("go", "list", "-m").strip() + "/...")
         self.env.update(GOFLAGS=f"'{own}'", GOGC="400")

@@ -45,6 +45,8 @@ def test_the_git_url_builds_the_agent_and_trains(venv, repository):
     venv.add_go()
     venv.pip("install", url(repository))
     check_two_peers_train(venv)
+    built = venv.run("go", "version", "-m", *venv.bin.glob("starling*"))
+    assert "GOARCH=amd64" in built and "GOARCH=arm64" in built
 
 
 def test_the_git_url_says_that_go_is_missing(venv, repository):

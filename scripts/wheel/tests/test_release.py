@@ -28,6 +28,11 @@ def system_of(program, folder):
     return f"{found['GOOS']}/{found['GOARCH']}"
 
 
+def agents_beside(system):
+    others = set() if "windows" in system else {"linux/amd64", "linux/arm64"} - {system}
+    return {"starling-" + other.replace("/", "-"): other for other in others}
+
+
 @pytest.mark.parametrize("system", TAGS)
 def test_a_wheel_has_the_program_that_its_tag_names(release, system, tmp_path):
     (path,) = (
@@ -38,6 +43,8 @@ def test_a_wheel_has_the_program_that_its_tag_names(release, system, tmp_path):
         program = wheel.getinfo(f"{prefix}.data/scripts/starling")
         assert program.external_attr >> 16 == 0o100755
         assert system_of(wheel.read(program), tmp_path) == system
+        for name, other in agents_beside(system).items():
+            assert system_of(wheel.read(f"{prefix}.data/scripts/{name}"), tmp_path) == other
         tags = re.findall(r"Tag: py3-none-(.*)", wheel.read(f"{prefix}.dist-info/WHEEL").decode())
         assert tags == platforms.split(".")
         assert b"==== Go: LICENSE" in wheel.read(f"{prefix}.dist-info/extra_metadata/NOTICES")
@@ -51,7 +58,7 @@ def test_an_archive_has_the_program_and_the_licence(release, system, tmp_path):
     (path,) = release.glob(f"starling-*-{system.replace('/', '-')}.*")
     shutil.unpack_archive(path, tmp_path)
     program = tmp_path / ("starling.exe" if "windows" in system else "starling")
-    assert set(tmp_path.iterdir()) == {program, tmp_path / "LICENSE", tmp_path / "NOTICES"}
+    assert {file.name for file in tmp_path.iterdir()} == {program.name, "LICENSE", "NOTICES", *agents_beside(system)}
     for part in "Go", "uPlot", "github.com/libp2p/go-libp2p":
         assert f"==== {part}: LICENSE" in (tmp_path / "NOTICES").read_text()
     assert "windows" in system or os.access(program, os.X_OK)
