@@ -27,7 +27,7 @@ build: ## build bin/starling
 
 .PHONY: release
 release: $(HATCHLING) ## build programs, wheels, archives and checksums for SYSTEMS into bin/release
-	for system in $(SYSTEMS); do \
+	for system in $(sort $(SYSTEMS) linux/amd64 linux/arm64); do \
 	  GOOS=$${system%/*} GOARCH=$${system#*/} CGO_ENABLED=0 \
 	  $(GO) build -trimpath -ldflags='-s -w' -o $(RELEASE)/$${system%/*}-$${system#*/}/ ./cmd/starling || exit; \
 	done
@@ -49,14 +49,19 @@ release-check: ## run what a release must pass besides CI, or only PARTS of it (
 race: ## run the short tests in random order with the race detector
 	.ci/run race
 
-# The agents of these tests are mostly idle, so all tests run at once.
+# The agents of these tests are mostly idle, so all tests run at once. Those of the launcher keep the cores busy.
 .PHONY: networks
 networks: ## test agents behind routers and on lossy links, in network namespaces (needs Linux and root)
-	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m ./internal/test/netlab
+	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m -skip Launcher ./internal/test/netlab
+	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m -run Launcher ./internal/test/netlab
 
 .PHONY: nat-bench
 nat-bench: ## measure paths, throughput and recovery times behind routers (needs Linux and root)
 	$(GO) test -tags netns -run '^$$' -bench NAT -benchtime 1x ./internal/test/netlab
+
+.PHONY: rented-bench
+rented-bench: ## measure the launcher's traffic over ssh, and its start on 16 hosts (needs Linux and root)
+	$(GO) test -tags netns -run '^$$' -bench Rented -benchtime 3x ./internal/test/netlab
 
 .PHONY: slurm-test
 slurm-test: build ## test the Slurm batch script on a local cluster (needs Linux, root and Slurm)

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 )
@@ -79,7 +80,8 @@ func (l *loop) onDiverged(e consensus.Diverged) {
 	l.err = &divergenceError{step: e.Steps, cause: errors.New(what)}
 	if e.Tries > 0 {
 		if err := l.worker.Reset(); err == nil {
-			l.options.Say("%v; nothing was published, rolling back (retries left: %d)", l.err, e.Tries)
+			notice.Rollback.Sayf(l.options.Say, "",
+				"%v; nothing was published, rolling back (retries left: %d)", l.err, e.Tries)
 			l.err = nil
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -45,7 +46,7 @@ func (l *loop) onFinalBuffers() {
 	err := l.external.TakeFinalBuffers(l.worker, l.finalBuffers)
 	l.finalBuffers = nil
 	if err != nil {
-		l.options.Say("buffers    those of the final model did not arrive: %v", err)
+		notice.Warning.Sayf(l.options.Say, "buffers", "those of the final model did not arrive: %v", err)
 	}
 	l.step(consensus.BuffersFetched{Failed: err != nil})
 }

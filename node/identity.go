@@ -11,6 +11,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -45,8 +46,9 @@ func (n *Node) openIdentity() (err error) {
 // warnOfExposedKeys names the key files that are accepted although their mode gives other users access.
 func (n *Node) warnOfExposedKeys(paths ...string) {
 	if paths = slices.DeleteFunc(paths, func(path string) bool { return !disk.CannotProtect(path) }); len(paths) > 0 {
-		n.options.Say("storage    the file system has no permissions: other users of this machine can read %s; "+
-			"keep keys on another disk to prevent that", strings.Join(paths, " and "))
+		notice.Warning.Sayf(n.options.Say, "storage",
+			"the file system has no permissions: other users of this machine can read %s; "+
+				"keep keys on another disk to prevent that", strings.Join(paths, " and "))
 	}
 }
 

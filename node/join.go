@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/observe"
 )
 
@@ -36,7 +37,7 @@ func (l *loop) onFetchResult(r fetchResult) {
 	ev := consensus.StateFetched{Snapshot: r.state.Snapshot, Donors: r.state.Donors}
 	if errors.Is(r.err, gossip.ErrNoState) {
 		if errors.Unwrap(r.err) != nil && l.machine.Steps() == 0 {
-			l.options.Say("state      %v, so the run begins anew", r.err)
+			notice.Warning.Sayf(l.options.Say, "state", "%v, so the run begins anew", r.err)
 		}
 		for _, m := range members {
 			ev.Stateless = append(ev.Stateless, m.Peer)
@@ -63,7 +64,7 @@ func (l *loop) reportFetch(r fetchResult) {
 		}
 	case l.machine.Steps() > 0:
 		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "failed", Error: r.err.Error()})
-		l.options.Say("state      %v; this peer continues with its own model", r.err)
+		notice.Warning.Sayf(l.options.Say, "state", "%v; this peer continues with its own model", r.err)
 	case errors.Is(r.err, gossip.ErrNoState):
 		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "new"})
 	default:
@@ -79,8 +80,9 @@ func (l *loop) checkLinked() {
 		if steps := l.machine.Steps(); steps > 0 {
 			from = fmt.Sprint("step ", steps)
 		}
-		l.options.Say("warning    the peers that answered at the start have left or do not link, so this peer trains alone "+
-			"from %s; if they have finished, the run's final model is in their checkpoints", from)
+		notice.Warning.Sayf(l.options.Say, "warning",
+			"the peers that answered at the start have left or do not link, so this peer trains alone "+
+				"from %s; if they have finished, the run's final model is in their checkpoints", from)
 	}
 	l.expectsLink = false
 }

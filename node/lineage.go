@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/wire"
@@ -55,7 +56,8 @@ func (l *loop) onMet(e consensus.Met) {
 func (l *loop) keepModel(permanent bool) {
 	keep := func() {
 		if path, err := l.store.Keep(permanent); err != nil {
-			l.options.Say("kept       no copy of the earlier model: %v; the next checkpoint puts that one aside", err)
+			notice.Storage.Sayf(l.options.Say, "kept",
+				"no copy of the earlier model: %v; the next checkpoint puts that one aside", err)
 		} else if path != "" {
 			l.options.Say("kept       this peer's earlier model is in %s", path)
 		}

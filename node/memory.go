@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/capacity"
 )
@@ -49,8 +50,9 @@ func (n *Node) checkMemory() {
 		return
 	}
 	n.memory.warned = true
-	n.options.Say("memory     recipe %s needs about %s with %d neighbours (%d models of %s), and %s are available (%s); "+
-		"recipe trickle needs less than one model beside a training script: %s",
+	notice.Warning.Sayf(n.options.Say, "memory",
+		"recipe %s needs about %s with %d neighbours (%d models of %s), and %s are available (%s); "+
+			"recipe trickle needs less than one model beside a training script: %s",
 		o.Recipe, checkpoint.Size(int64(copies)*size), neighbours, copies, checkpoint.Size(size),
 		checkpoint.Size(n.memory.bytes), n.memory.limit, howToTrickle(n.config.Train.Options()))
 }
@@ -65,8 +67,9 @@ func (n *Node) decideInPlace() func(params int) bool {
 		fragmented := consensus.Select(given, params).Fragmented()
 		if size := 4 * int64(params); size > free && !fragmented {
 			warning.Do(func() {
-				n.options.Say("memory     the model has %s in float32, and %s has %s free; enlarge it or set worker.memory; "+
-					"recipe trickle can pass fragments instead: %s",
+				notice.Warning.Sayf(n.options.Say, "memory",
+					"the model has %s in float32, and %s has %s free; enlarge it or set worker.memory; "+
+						"recipe trickle can pass fragments instead: %s",
 					checkpoint.Size(size), dir, checkpoint.Size(free), howToTrickle(given))
 			})
 		}

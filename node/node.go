@@ -57,6 +57,8 @@ type Options struct {
 	InPlace bool
 	// BeforeScript is called, if set, before each start of worker.command, on another goroutine.
 	BeforeScript func()
+	// Hold, if set, keeps the last checkpoint in memory when the disk has no room for it.
+	Hold checkpoint.Holder
 }
 
 // Node is an open peer. It listens from Open on, and trains during Run.
@@ -114,7 +116,7 @@ func Open(c *Config, o Options) (*Node, error) {
 	n := &Node{config: c, options: o, closeMesh: (*gossip.Mesh).Close, meshTimeout: closeTimeout}
 	steps := []func() error{
 		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.selectRecipe, n.awaitStart, n.openInitial,
-		n.openMesh, n.serveBuffers, n.openMachine, n.openObservers,
+		n.checkSpace, n.openMesh, n.serveBuffers, n.openMachine, n.openObservers,
 	}
 	for _, open := range steps {
 		err := open()

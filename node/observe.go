@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
@@ -64,7 +65,8 @@ func (n *Node) openLog(source observe.Source) (*observe.Log, error) {
 		RotateBytes: int64(events.Rotate), Keep: events.Keep,
 		Told: func(err error) {
 			if err != nil {
-				n.options.Say("events     are lost: %v; training continues; free some space or set observe.events.file", err)
+				notice.Warning.Sayf(n.options.Say, "events",
+					"are lost: %v; training continues; free some space or set observe.events.file", err)
 				return
 			}
 			n.options.Say("events     written to %s: recovered", events.File)

@@ -4,6 +4,7 @@ import (
 	"os"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/capacity"
 	"github.com/starling-ml/starling/settings"
@@ -36,8 +37,9 @@ func (n *Node) selectWeights() {
 	}
 	selected, ok := t.Weigh(t.Options())
 	if !ok {
-		n.options.Say("warning    recipe %s with these settings does not weigh peers by train.balance or by their samples, "+
-			"so a small site may count as much as a large one; recipe auto does, without train.robust", t.Recipe)
+		notice.Advice.Sayf(n.options.Say, "warning",
+			"recipe %s with these settings does not weigh peers by train.balance or by their samples, "+
+				"so a small site may count as much as a large one; recipe auto does, without train.robust", t.Recipe)
 		return
 	}
 	c := *n.config

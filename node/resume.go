@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -46,13 +47,14 @@ func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
 			continue
 		}
 		for _, s := range skipped {
-			n.options.Say("%s", s)
+			notice.Storage.Sayf(n.options.Say, "", "%s", s)
 		}
 		if loaded != nil {
 			n.options.Say("resumed    %s at step %d, round %d", loaded.Name, machine.Steps(), machine.Round())
 		} else if len(skipped) > 0 {
-			n.options.Say("warning    no checkpoint is usable, so this peer fetches the run's model or begins a new one; "+
-				"the skipped ones stay in %s, and the next checkpoint puts them aside", n.config.Checkpoint.Dir)
+			notice.Storage.Sayf(n.options.Say, "warning",
+				"no checkpoint is usable, so this peer fetches the run's model or begins a new one; "+
+					"the skipped ones stay in %s, and the next checkpoint puts them aside", n.config.Checkpoint.Dir)
 		}
 		return machine, err
 	}

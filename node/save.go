@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/capacity"
 	"github.com/starling-ml/starling/node/internal/model"
@@ -72,14 +73,33 @@ func (n *Node) openStore() (err error) {
 		return fmt.Errorf("checkpoint.dir: %w", err)
 	}
 	n.store.SetMakeRoom(true) // for the state of a trainer that ends; see startSave
+	if n.options.Hold != nil {
+		n.store.SetHolder(n.options.Hold)
+	}
 	n.sayStoreWarnings()
+	return nil
+}
+
+// checkSpace warns as soon as the model is known if not even its parameters fit on the disk twice. A new checkpoint is
+// complete before an old one is deleted.
+func (n *Node) checkSpace() error {
+	dir := string(n.config.Checkpoint.Dir)
+	needed := 4 * int64(n.model.Params)
+	if !n.model.Resumed {
+		needed *= 2
+	}
+	if free := capacity.Space(dir); n.store != nil && free < needed {
+		notice.Storage.Sayf(n.options.Say, "storage",
+			"its disk has %s free, and checkpoints need %s besides the optimizer's state: free some space in %s",
+			checkpoint.Size(free), checkpoint.Size(needed), dir)
+	}
 	return nil
 }
 
 // sayStoreWarnings prints what the store has newly found out about its file system.
 func (n *Node) sayStoreWarnings() {
 	for _, text := range n.store.Warnings() {
-		n.options.Say("storage    %s", text)
+		notice.Warning.Sayf(n.options.Say, "storage", "%s", text)
 	}
 }
 
@@ -202,7 +222,7 @@ func (l *loop) onSaved(r saveResult) {
 	l.meter.Emit(l.now(), done)
 	switch failed := done.Outcome != "ok"; {
 	case failed && !l.saveFailed: // report only the first failure in a row
-		l.options.Say("%s; %s", done.Error, saveHint(r.err))
+		notice.Storage.Sayf(l.options.Say, "", "%s; %s", done.Error, saveHint(r.err))
 	case !failed && l.saveFailed:
 		l.options.Say("checkpoint step %d saved in %s: recovered", done.Step, l.config.Checkpoint.Dir)
 	}
@@ -214,7 +234,8 @@ func (l *loop) finalSave() error {
 		return nil
 	}
 	if !l.hasModel() {
-		l.options.Say("checkpoint none at step %d: this peer does not have the whole model; earlier checkpoints remain",
+		notice.Storage.Sayf(l.options.Say, "",
+			"checkpoint none at step %d: this peer does not have the whole model; earlier checkpoints remain",
 			l.machine.Steps())
 		return nil
 	}
@@ -229,7 +250,7 @@ func (l *loop) finalSave() error {
 			return fmt.Errorf("%w: no checkpoint at step %d: %w; close the mesh before the script exits",
 				ErrStorage, state.Steps, worker.ErrLost)
 		}
-		l.options.Say("checkpoint none at step %d: %v", state.Steps, worker.ErrLost)
+		notice.Storage.Sayf(l.options.Say, "", "checkpoint none at step %d: %v", state.Steps, worker.ErrLost)
 		return nil
 	}
 	l.meter.Emit(l.now(), r.event)

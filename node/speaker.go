@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/speaker"
 	"github.com/starling-ml/starling/node/internal/worker"
@@ -34,7 +35,9 @@ func (n *Node) openSpeaker() (config.Worker, error) {
 		return c, nil
 	}
 	board := speaker.New(n.config.Name, c.Speakers)
-	socket, stop, err := speaker.Serve(board)
+	socket, stop, err := speaker.Serve(board, func(text string) {
+		notice.Advice.Sayf(n.options.Say, "warning", "%s", text)
+	})
 	if err != nil {
 		return c, err
 	}
@@ -99,7 +102,8 @@ func (l *loop) confirmSpeaker() {
 
 func (l *loop) elect(present []string) {
 	if previous := l.speaker.Elect(present); previous != "" {
-		l.options.Say("speaker    %s now speaks for the run, because %s is gone", l.config.Name, previous)
+		notice.Takeover.Sayf(l.options.Say, "speaker",
+			"%s now speaks for the run, because %s is gone", l.config.Name, previous)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
@@ -166,7 +167,7 @@ func (n *Node) openInitial() error {
 		return configError{fmt.Errorf("train.initial: %w", err)}
 	}
 	if text := index.Fallback(); text != "" {
-		n.options.Say("warning    train.initial: %s", text)
+		notice.Advice.Sayf(n.options.Say, "warning", "train.initial: %s", text)
 	}
 	read := func(i int, w io.Writer) error { return index.Copy(n.model.Specs[i], w) }
 	if err = n.checkInitial(index); err == nil {

@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 // newHost returns `starling host`, which starling run calls on its hosts.
@@ -51,9 +51,13 @@ func newHostAgent() *cobra.Command {
 			return err
 		}
 		defer lines.Close()
+		folder := filepath.Dir(*result)
+		u.notify = func(n notice.Notice) { host.Notify(folder, n) }
+		u.hold = host.Holder(folder)
+		say := notice.Tap(linePrinter(lines), u.notify)
 		u.beforeScript = func() {
-			if err := host.Preserve(filepath.Dir(*result)); err != nil {
-				fmt.Fprintf(lines, "storage    the restarted script may overwrite its files: %v\n", err)
+			if err := host.Preserve(folder); err != nil {
+				notice.Warning.Sayf(say, "storage", "the restarted script may overwrite its files: %v", err)
 			}
 		}
 		cmd.SetOut(out)

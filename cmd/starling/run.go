@@ -23,8 +23,9 @@ checks Python and the script's packages there, starts a private run, and shows
 its progress. At the end the script's files and the final model are in the
 current folder. Hugging Face, Lightning and Keras trainers need no edit.
 
-The run continues if this terminal closes. Ctrl-C stops it, and the same command
-resumes it. The host localhost is this machine, without ssh.`
+The run continues if this terminal closes, unless the hosts reach each other
+only over ssh. Ctrl-C stops it, and the same command resumes it. The host
+localhost is this machine, without ssh.`
 
 // runFlags holds the flags of `starling run`.
 type runFlags struct {
@@ -58,8 +59,10 @@ func newRun() *cobra.Command {
 	flags.StringVar(&r.maxReturn, "max-return", "2GB", "largest file of the script that comes back by itself")
 	flags.BoolVar(&r.settings.NoAttach, "no-attach", false, "do not attach to the trainer of an unchanged script")
 	flags.BoolVar(&r.settings.NoBoot, "no-boot", false, "do not use a host's crontab to rejoin after a reboot")
+	flags.BoolVar(&r.settings.Install, "install", false, "install requirements.txt or pyproject.toml on each host")
+	flags.BoolVar(&r.settings.NoBackup, "no-backup", false, "keep no checkpoint on this machine")
 	flags.BoolVar(&r.fresh, "fresh", false, "begin a new run in place of this folder's last one")
-	flags.BoolVar(&r.resume, "resume", false, "continue the last run although the command differs")
+	flags.BoolVar(&r.resume, "resume", false, "continue the last run with another command or on other hosts")
 	flags.BoolVar(&r.detach, "detach", false, "return as soon as the peers have started")
 	flags.BoolVar(&r.compares, "compare", false, "train on the first host alone and then on all, and compare both")
 	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch())
@@ -83,6 +86,7 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	defer l.Close()
 	listener, err := r.listen(cmd)
 	if err != nil {
 		return err
@@ -94,9 +98,10 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 	case !r.detach:
 		return l.launch(cmd.Context(), r.settings, intent, listener)
 	}
-	if _, err := l.Start(cmd.Context(), r.settings, intent); err != nil {
+	if l.run, err = l.Start(cmd.Context(), r.settings, intent); err != nil {
 		return notStarted(err)
 	}
+	l.warnOfTunnels()
 	l.Say("next", "%s shows the run and fetches its model", hint.Command("run", "attach"))
 	return nil
 }
@@ -113,18 +118,31 @@ func (l launched) launch(ctx context.Context, s launcher.Settings, intent launch
 	if l.run, err = l.Start(ctx, s, intent); err != nil {
 		return notStarted(err)
 	}
-	err = l.watch(ctx, page, "Ctrl-C stops the run; it continues if this terminal closes")
+	advice := "Ctrl-C stops the run"
+	if !l.run.NeedsLauncher() {
+		advice += "; it continues if this terminal closes"
+	}
+	err = l.watch(ctx, page, advice)
 	if signal.Stop(pressed); !errors.Is(err, context.Canceled) { // Stop waits for a signal that is being delivered
 		return err
 	}
 	if len(pressed) == 0 {
 		l.Say("detached", "the run continues: %s shows it again", hint.Command("run", "attach"))
+		l.warnOfTunnels()
 		return err
 	}
 	if err := l.stop(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
 	return exit{code: exitcode.Interrupted}
+}
+
+// warnOfTunnels is for a command that ends while the run continues.
+func (l launched) warnOfTunnels() {
+	if l.run.NeedsLauncher() {
+		l.Say("warning", "some peers reach each other only through this machine: keep %s running, or they "+
+			"wait or train apart", hint.Command("run", "attach"))
+	}
 }
 
 // notStarted formats the problems of the hosts, one on each line.

@@ -45,9 +45,17 @@ func (b *runBoard) say(label, format string, args ...any) {
 	b.print(label, fmt.Sprintf(format, args...))
 }
 
+// prompt holds back all other output during a login.
+func (b *runBoard) prompt(destination string, login func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.print("login", destination)
+	login()
+}
+
 // print leaves the table erased until the next call of show.
 func (b *runBoard) print(label, text string) {
-	fmt.Fprintf(b.out, "%s%-10s %s\n", b.erase(), label, printable(text))
+	fmt.Fprintf(b.out, "%s%-10s %s\n", b.erase(), printable(label), printable(text))
 }
 
 func (b *runBoard) erase() (codes string) {

@@ -44,7 +44,8 @@ func (r *runFlags) compare(ctx context.Context, l launched, listener net.Listene
 	}
 	first := l
 	first.board = newRunBoard(l.board.out)
-	first.Launcher = &launcher.Launcher{Root: l.Root, Say: first.board.say, CheckOutput: l.CheckOutput}
+	first.Launcher = &launcher.Launcher{Root: l.Root, Say: first.board.say, CheckOutput: l.CheckOutput, Prompt: l.Prompt}
+	defer first.Close()
 	first.trial = alone
 	first.export = launcher.Wanted{Base: filepath.Join(compareDir, lonePeer)}
 	if err := first.launch(ctx, lone, launcher.Fresh, nil); err != nil {
@@ -66,6 +67,8 @@ func (r *runFlags) checkComparable(l launched) error {
 	switch {
 	case r.detach || r.resume:
 		return usage("--compare times two whole runs: leave out --detach and --resume")
+	case slices.ContainsFunc(r.settings.Peers, func(p launcher.Peer) bool { return p.PerGPU }):
+		return usage("--compare needs to know the peers in advance: give --peers a number")
 	case len(r.settings.Peers) < 2:
 		return usage("--compare needs at least two peers: name more in --hosts or --peers")
 	case err == nil && !last.Ended && !r.fresh:

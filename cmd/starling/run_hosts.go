@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -21,7 +22,7 @@ type hostFlags struct {
 
 // hostOptions lists the flags that set an option of every host.
 var hostOptions = [][2]string{
-	{"peers", "start `N` peers on this machine, or on each host; one for each GPU"},
+	{"peers", "start `N` peers on this machine or each host; gpus starts one for each free GPU"},
 	{"venv", "`DIR` of the Python or conda environment on the hosts"},
 	{"dir", "`DIR` for Starling's files on the hosts (default ~/.starling)"},
 	{"folder", "train in this `DIR` of the hosts, and do not copy the project"},
@@ -32,6 +33,12 @@ const maxHostFile = 1 << 20
 
 func (f *hostFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if strings.Contains(err.Error(), "shorthand flag: 'p'") {
+			err = fmt.Errorf("%w: %s", err, launcher.PortAdvice)
+		}
+		return cmd.Root().FlagErrorFunc()(cmd, err)
+	})
 	flags.StringVar(&f.file, "hostfile", "", "`FILE` with a host and its options on each line")
 	for _, option := range hostOptions {
 		flags.String(option[0], "", option[1])
@@ -92,14 +99,15 @@ func (f *hostFlags) list(h launcher.Host) (hosts []launcher.Host, err error) {
 		}
 	}
 	destinations := f.hosts
-	if len(hosts)+len(destinations) == 0 && h.Count > 0 {
+	if len(hosts)+len(destinations) == 0 && (h.Count > 0 || h.PerGPU) {
 		destinations = []string{launcher.Local}
 	}
 	for _, list := range destinations {
-		for destination := range strings.SplitSeq(list, ",") {
-			h.Destination = strings.TrimSpace(destination)
-			hosts = append(hosts, h)
+		more, err := launcher.ExpandHosts(list, h)
+		if err != nil {
+			return nil, err
 		}
+		hosts = append(hosts, more...)
 	}
 	return hosts, nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
 	"github.com/starling-ml/starling/internal/hint"
@@ -27,6 +28,9 @@ func newLaunched(cmd *cobra.Command) (launched, error) {
 	root, err := os.Getwd()
 	board := newRunBoard(cmd.OutOrStdout())
 	l := &launcher.Launcher{Root: root, Say: board.say, CheckOutput: checkDestination}
+	if term.IsTerminal(int(os.Stdin.Fd())) || os.Getenv("SSH_ASKPASS") != "" {
+		l.Prompt = board.prompt
+	}
 	return launched{Launcher: l, board: board}, err
 }
 
@@ -37,6 +41,7 @@ func withRun(cmd *cobra.Command, f func(ctx context.Context, l launched, args []
 		if err != nil {
 			return err
 		}
+		defer l.Close()
 		if l.run, err = l.Load(); err != nil {
 			return usage("%w", err)
 		}
@@ -112,9 +117,11 @@ func newRunAdd() *cobra.Command {
 		if err := flags.apply(cmd, &settings); err != nil {
 			return err
 		}
-		if _, err := l.Start(ctx, settings, launcher.Resume); err != nil {
+		var err error
+		if l.run, err = l.Start(ctx, settings, launcher.Resume); err != nil {
 			return notStarted(err)
 		}
+		l.warnOfTunnels()
 		return nil
 	})
 }

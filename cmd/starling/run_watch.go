@@ -59,6 +59,9 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	}
 	board.say("logs", "%s%c", filepath.Join(launcher.StateDir, "logs"), filepath.Separator)
 	board.say("note", "%s", advice)
+	if run.NeedsLauncher() {
+		board.say("note", "this machine must stay on and attached, because the traffic between hosts passes through it")
+	}
 	views, err := l.Follow(ctx, run, func(views []launcher.View) {
 		board.show(views)
 		if l.trial != nil {

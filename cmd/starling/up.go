@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
@@ -60,7 +62,10 @@ type up struct {
 	require time.Duration
 	script  []string // the command of exec
 
-	beforeScript func() // see node.Options
+	// The agent of starling run sets these.
+	beforeScript func()            // see node.Options
+	hold         checkpoint.Holder // see node.Options
+	notify       func(notice.Notice)
 
 	// An embedded agent sets these.
 	launched      func(*node.Config) error // called before the agent opens, once its ports are reserved
@@ -139,10 +144,17 @@ func (u *up) run(cmd *cobra.Command) error {
 		}
 	}
 	say := agentPrinter(out, config)
+	if u.notify != nil {
+		say = notice.Tap(say, u.notify)
+		log = tapLogger(log, u.notify)
+		if text := strings.TrimSpace(document.Warnings().String()); text != "" {
+			u.notify(notice.Notice{Kind: notice.Advice, Text: text})
+		}
+	}
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted, PeerTimeout: u.require,
-		Command: u.commands(cmd.Flags()), Watch: u.noticePeer, BeforeScript: u.beforeScript,
+		Command: u.commands(cmd.Flags()), Watch: u.noticePeer, BeforeScript: u.beforeScript, Hold: u.hold,
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
 	if attaches && node.AgentRuns(err) {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/starling-ml/starling/python"
 )
@@ -28,6 +27,11 @@ func (e List) Get(name string) string {
 		}
 	}
 	return ""
+}
+
+// Has reports whether a variable is set, even to an empty value.
+func (e List) Has(name string) bool {
+	return slices.ContainsFunc(e, func(pair string) bool { return strings.HasPrefix(pair, name+"=") })
 }
 
 // Set sets a variable.
@@ -97,34 +101,19 @@ func (e *List) Divide(ctx context.Context, index, peers int) (gpu string) {
 	if peers < 2 {
 		return ""
 	}
-	if e.Get("OMP_NUM_THREADS") == "" { // each peer would start a thread for every core
-		e.Set("OMP_NUM_THREADS", strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/peers)))
-	}
-	if gpus := listGPUs(ctx, *e); len(gpus) > 1 {
-		gpu = gpus[index%len(gpus)]
-		e.Set(gpuVariable, gpu)
+	e.DivideCores(peers)
+	if gpus, _ := e.GPUs(ctx); len(gpus) > 1 { // without them, the script chooses
+		gpu = gpus[index%len(gpus)].ID
+		e.SetGPU(gpu)
 	}
 	return gpu
 }
 
-const gpuVariable = "CUDA_VISIBLE_DEVICES"
-
-// listGPUs returns the GPUs that the user may use, as values of gpuVariable.
-func listGPUs(ctx context.Context, env List) []string {
-	if slices.ContainsFunc(env, func(pair string) bool { return strings.HasPrefix(pair, gpuVariable+"=") }) {
-		return strings.Split(env.Get(gpuVariable), ",")
+// DivideCores keeps each of several peers from starting a thread for every core.
+func (e *List) DivideCores(peers int) {
+	if peers > 1 && e.Get("OMP_NUM_THREADS") == "" {
+		e.Set("OMP_NUM_THREADS", strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/peers)))
 	}
-	program, found := env.Find("nvidia-smi", "")
-	if !found {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, program, "--query-gpu=index", "--format=csv,noheader").Output()
-	if err != nil {
-		return nil
-	}
-	return strings.Fields(string(out))
 }
 
 // Find returns the program that a name means with this PATH, in the working directory dir.

@@ -19,7 +19,7 @@ func (s *Store) SetRate(bytesPerSecond int64) { s.rate.Store(bytesPerSecond) }
 
 // writeFile writes and syncs one file, and returns its size and hash.
 func (s *Store) writeFile(path string, write func(io.Writer) error) (FileInfo, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	file, err := s.createFile(path)
 	if err != nil {
 		return FileInfo{}, err
 	}

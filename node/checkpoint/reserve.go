@@ -82,6 +82,9 @@ func (s Spool) Into(r *Reserved) Spool {
 
 // create returns the file for large content.
 func (s Spool) create() (*os.File, error) {
+	if s.inMemory {
+		return memoryFile()
+	}
 	if path, _ := s.reserved.Room(); path != "" {
 		if file, err := os.OpenFile(path, os.O_RDWR, 0); err == nil {
 			s.reserved.path = ""

@@ -16,6 +16,7 @@ type Spool struct {
 	dir      string
 	store    *Store    // of dir, or nil
 	reserved *Reserved // see Into
+	inMemory bool      // see Store.SetHolder
 }
 
 // Spool returns a spool whose files enter the checkpoints of s without a copy. s may be nil.
@@ -50,6 +51,9 @@ func (s Spool) Write(write func(io.Writer) error) (*Staged, error) {
 	staged, err := s.writeOnce(write)
 	for err != nil && s.makeRoom(err) {
 		staged, err = s.writeOnce(write)
+	}
+	if s.store.needsMemory(err) {
+		return Spool{inMemory: true}.writeOnce(write)
 	}
 	return staged, err
 }
@@ -123,7 +127,7 @@ func (w *spoolWriter) Write(p []byte) (n int, err error) {
 	if w.file == nil {
 		if w.file, w.err = w.spool.create(); w.err == nil {
 			// Open cleans up a store after a kill, but nothing cleans up the directory for temporary files.
-			w.unlinked = w.spool.dir == "" && os.Remove(w.file.Name()) == nil
+			w.unlinked = w.spool.inMemory || w.spool.dir == "" && os.Remove(w.file.Name()) == nil
 			_, w.err = w.file.Write(w.head)
 		}
 	}

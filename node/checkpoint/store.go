@@ -36,8 +36,11 @@ type Store struct {
 	rate   atomic.Int64 // see SetRate
 
 	mayMakeRoom atomic.Bool // see SetMakeRoom
+	hold        Holder      // see SetHolder
 	// mu is held during a save, because the Spool may make room from another goroutine.
 	mu sync.Mutex
+	// inMemory is set during createInMemory.
+	inMemory bool
 	// skipped lists the checkpoints that Latest skipped. They do not count towards keep.
 	skipped []string
 	// precious lists the skipped ones that are never deleted: those of another run, peer or model, all of them if none
@@ -76,7 +79,12 @@ func openOn(system fileSystem, dir string, keep int) (*Store, error) {
 }
 
 // Close releases the lock.
-func (s *Store) Close() error { return s.unlock() }
+func (s *Store) Close() error {
+	if s.hold != nil {
+		_ = os.Remove(filepath.Join(s.dir, spareName)) // Open tries again
+	}
+	return s.unlock()
+}
 
 // File is one file of a checkpoint to be written.
 type File struct {
@@ -111,6 +119,9 @@ func (s *Store) SaveStaged(m Manifest, staged map[string]*Staged, files ...File)
 	total, err := s.create(name, &m, staged, files)
 	for s.makeRoom(err) {
 		total, err = s.create(name, &m, staged, files)
+	}
+	if s.needsMemory(err) {
+		total, err = s.createInMemory(name, &m, staged, files)
 	}
 	if err != nil {
 		return Saved{}, s.saveError(err, staged, files)

@@ -19,7 +19,7 @@ var files embed.FS
 // contentTypes does not depend on the system's table, which on Windows can be wrong for scripts.
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
-	".svg": "image/svg+xml", "": "text/plain; charset=utf-8",
+	".svg": "image/svg+xml", ".json": "application/json", "": "text/plain; charset=utf-8",
 }
 
 // Page returns the handler of the page itself, for observe.ServerConfig.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
@@ -176,7 +177,7 @@ func (l *Listener) run() {
 		go func() {
 			defer l.clients.Done()
 			if err := l.receive(conn); err != nil && !errors.Is(err, errClosed) {
-				l.config.Say("trainer    refused: %v", err)
+				notice.Refusal.Sayf(l.config.Say, "trainer", "refused: %v", err)
 			}
 		}()
 	}
@@ -229,7 +230,7 @@ func (l *Listener) welcome(t *Trainer) error {
 		return t.link.end(err) // the trainer's process may exit as soon as it gets the error
 	}
 	if text := mismatch(&t.hello); text != "" {
-		l.config.Say("warning    %s", text)
+		notice.Advice.Sayf(l.config.Say, "warning", "%s", text)
 	}
 	welcome := Message{
 		Kind: "welcome", Run: l.config.Run, Peer: l.config.Peer, Name: l.config.Name, Seed: l.config.Seed,

@@ -276,7 +276,7 @@ func TestRunEndsIfAScriptFailsAtItsStart(t *testing.T) {
 
 	w.write("plain.py", "print('training alone')\n")
 	w.start("--peers=2", "--http=", "--", w.python, "plain.py").finish(exitWorker,
-		`^warning +peer-1: plain.py does not mention starling`, `ended without joining: call starling.wrap`)
+		`^warning +peer-1, peer-2: plain.py does not mention starling`, `ended without joining: call starling.wrap`)
 }
 
 func TestRunBeginsWithoutAPeerThatEndsWhileLoading(t *testing.T) {

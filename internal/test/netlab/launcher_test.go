@@ -24,15 +24,17 @@ type laptop struct {
 	*Host
 	project string
 	servers []*Server
+	env     []string
 }
 
-func newLaptop(t *testing.T, servers ...string) *laptop {
-	l := parallelLab(t)
+func newLaptop(t *testing.T, servers ...string) *laptop { return laptopIn(parallelLab(t), servers...) }
+
+func laptopIn(l *Lab, servers ...string) *laptop {
 	l.Patience = 2 * time.Minute // each host gets a copy of the agent while the other tests run
 	p := &laptop{Host: l.Host("laptop", Cone)}
 	p.project = filepath.Join(p.Dir, "Ada's project")
 	if err := os.CopyFS(p.project, os.DirFS("testdata")); err != nil {
-		t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	for _, name := range servers {
 		p.servers = append(p.servers, l.Host(name, Public).Server(p.Host))
@@ -55,6 +57,7 @@ func (p *laptop) start(args ...string) terminal {
 	defer out.Close()
 	c := terminal{p.command(append([]string{"run"}, args...)...), out.Name()}
 	c.Dir, c.Env, c.Stdout, c.Stderr = p.project, []string{"PATH=" + loginPath, "HOME=" + p.Dir}, out, out
+	c.Env = append(c.Env, p.env...)
 	p.do(c.Start)
 	p.t.Cleanup(func() {
 		if c.Process.Kill(); p.t.Failed() {
@@ -138,7 +141,7 @@ func TestLauncherAndHostsDie(t *testing.T) {
 	}
 
 	launcher := p.launch("gpu1,gpu2,gpu3")
-	l.Wait("the run is half-way", matches(launcher.output, `^gpu1 +\| held at step`, 1))
+	l.Wait("the run is held", matches(launcher.output, `^gpu1 +\| held at step`, 1))
 	p.checkDashboard(launcher)
 	p.checkKeyIsSecret()
 	launcher.Process.Kill()
@@ -244,21 +247,13 @@ func TestLauncherNamesBadHosts(t *testing.T) {
 	p.checkIdle()
 }
 
-func TestLauncherNeedsAPathBetweenHosts(t *testing.T) {
-	p := newLaptop(t, "closed")
-	p.servers[0].AdmitOnlySSH()
-	p.servers[0].Boot()
-	p.finish(p.launch("closed,localhost"), 2, `^  localhost: it cannot connect to closed \(port 4001 at .*open that port`)
-	p.checkIdle()
-}
-
 // TestLauncherAddsAHost begins on loopback, so the laptop's peer must move to an address that leads to the new host.
 func TestLauncherAddsAHost(t *testing.T) {
 	p := newLaptop(t, "cloud")
 	p.servers[0].Boot()
 	launcher := p.launch("localhost")
 	t.Cleanup(func() { p.finish(p.start("stop"), 0) })
-	p.lab.Wait("the run is half-way", matches(launcher.output, `^localhost +\| held at step`, 1))
+	p.lab.Wait("the run is held", matches(launcher.output, `^localhost +\| held at step`, 1))
 	p.finish(p.start("add", "cloud"), 0, `^restarting`, `^checked +cloud: Python 3`)
 	p.lab.Wait("the new host has joined", matches(p.servers[0].log, `^joined +localhost`, 1))
 	p.lab.Wait("it continues at the run's step", matches(p.servers[0].log, `^held`, 1))

@@ -34,7 +34,7 @@ var nodeRules = map[string]importRule{
 		why: "built-in models, Go trainers and scripts share one description",
 	},
 	"node/internal/script": {
-		may: []string{"node/config", "train/remote", "internal/subprocess"},
+		may: []string{"internal/notice", "node/config", "train/remote", "internal/subprocess"},
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/speaker": {
@@ -47,6 +47,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node/internal/worker": {
 		may: []string{
+			"internal/notice",
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
 			"consensus/fragment", "consensus/protocol", "node/checkpoint", "consensus/retention", "internal/cores",
 		},
@@ -61,6 +62,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node/internal/report": {
 		may: []string{
+			"internal/notice",
 			"consensus", "gossip", "observe", "train", "train/task", "settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
 			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol",
@@ -69,6 +71,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node": {
 		may: []string{
+			"internal/notice",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard", "consensus/protocol",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",

@@ -84,7 +84,7 @@ var baseRules = map[string]importRule{
 		why: "checkpoints and trainers of other processes describe tensors alike, and neither needs the other for it",
 	},
 	"train/remote": {
-		may: []string{"vec", "train", "train/tensor", "internal/build"},
+		may: []string{"vec", "train", "train/tensor", "internal/build", "internal/notice"},
 		why: "a client of the trainer protocol needs no other package",
 	},
 	"vec/asm": {
@@ -115,7 +115,7 @@ var baseRules = map[string]importRule{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "observe/dashboard", "gossip", "settings", "cmd/starling/internal/...", "internal/build",
 			"internal/charset", "internal/disk", "internal/hint", "internal/seed", "internal/spreadsheet",
-			"internal/subprocess", "internal/exitcode",
+			"internal/subprocess", "internal/exitcode", "internal/notice",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -127,6 +127,7 @@ var baseRules = map[string]importRule{
 		may: []string{"observe"},
 		why: "commands and the launcher find a running agent alike",
 	},
+	"internal/notice":       {why: "every part of an agent may report to the launcher"},
 	"internal/build":        {why: "every package that writes a file records the version"},
 	"internal/test/compat":  {why: "it has only tests, which compare the program with the released version"},
 	"internal/disk":         {why: "checkpoints, keys and logs meet the same limits of file systems"},
@@ -144,7 +145,7 @@ var baseRules = map[string]importRule{
 	"cmd/starling/internal/launcher": {
 		may: []string{
 			"cmd/starling/internal/launcher/...", "internal/build", "internal/disk", "internal/hint", "settings",
-			"internal/environ", "internal/subprocess", "node/checkpoint", "node/config",
+			"internal/environ", "internal/subprocess", "node/checkpoint", "node/config", "internal/notice",
 		},
 		why: "the launcher is not a member of the run, so it has no node and no mesh",
 	},
@@ -152,9 +153,10 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"cmd/starling/internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
 			"cmd/starling/internal/address", "internal/build", "internal/seed", "node/checkpoint", "observe",
-			"internal/environ", "internal/exitcode",
+			"internal/environ", "internal/exitcode", "internal/notice",
 		},
-		why: "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
+		others: []string{"github.com/libp2p/go-yamux/v5"},
+		why:    "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
 	},
 	"internal/environ": {
 		may: []string{"python"},

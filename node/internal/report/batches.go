@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 // divisions follows how the peers divide their batches.
@@ -35,7 +36,7 @@ func (r *Reporter) Division(d protocol.Division) {
 	}
 	if !slices.Contains(s.said, s.latest) { // noise in the step times moves a micro-batch back and forth
 		s.said = append(s.said, s.latest)
-		r.Say("batches    %s", s.latest)
+		notice.News.Sayf(r.Say, "batches", "%s", s.latest)
 	}
 }
 

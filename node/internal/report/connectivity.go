@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 // connectivity records what has been reported about other peers.
@@ -96,7 +97,11 @@ func (r *Reporter) checkIsolation(s Status) {
 	if r.isolatedSince.IsZero() {
 		r.isolatedSince = time.Now()
 	}
-	expectsOthers := len(r.Members.List()) > 1 || len(r.Agent.Worker.Speakers) > 1 && len(r.differences) == 0
+	planned, neverLinked := len(r.Agent.Worker.Speakers), len(r.differences) == 0
+	if planned == 1 && neverLinked {
+		return
+	}
+	expectsOthers := len(r.Members.List()) > 1 || planned > 1 && neverLinked
 	if !r.isolationWarned && (!expectsOthers || time.Since(r.isolatedSince) >= isolationDelay) {
 		r.isolationWarned = true
 		r.warn("W103", fmt.Sprintf("step %-5d", s.Steps), "alone; training without averaging until a neighbour joins")
@@ -185,7 +190,7 @@ func (r *Reporter) printRejections() {
 	for text, printed := range r.rejections {
 		switch {
 		case printed.IsZero():
-			r.Say("refused    %s", text)
+			notice.Refusal.Sayf(r.Say, "refused", "%s", text)
 			r.rejections[text] = time.Now()
 		case time.Since(printed) > time.Minute:
 			delete(r.rejections, text)

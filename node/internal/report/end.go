@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
@@ -80,14 +81,16 @@ func (r *Reporter) printAchievement(e End, rows []observe.PeerState) {
 		return
 	case r.averaged || e.Job != nil && e.Job.Averaged:
 	case e.Job == nil && r.ownSteps < e.Steps: // only the clock records the averages of earlier steps
-		r.Say("result     this peer trained its last %d steps alone: it never averaged them with another peer", r.ownSteps)
+		notice.Summary.Sayf(r.Say, "result",
+			"this peer trained its last %d steps alone: it never averaged them with another peer", r.ownSteps)
 		return
 	default:
-		r.Say("result     this peer trained alone: it never averaged with another peer")
+		notice.Summary.Sayf(r.Say, "result", "this peer trained alone: it never averaged with another peer")
 		return
 	}
 	if j := e.Job; j != nil && j.Speedup > 0 {
-		r.Say("result     %s, speed-up %.1fx over the fastest peer alone", Progress(*j).Position(), j.Speedup)
+		notice.Summary.Sayf(r.Say, "result",
+			"%s, speed-up %.1fx over the fastest peer alone", Progress(*j).Position(), j.Speedup)
 	}
 	r.Say("steps      %s", r.stepsPerPeer(e, rows))
 	if e.Job != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/internal/worker"
 )
 
@@ -36,7 +37,7 @@ func (r *Reporter) Limits(block worker.Result) {
 	r.seen = cmp.Or(block.Seen, r.seen)
 	noGain := block.Course.MaxGain == 1
 	if r.averaged && noGain && r.hold != r.saidHold {
-		r.Say("limit      %s", r.hold)
+		notice.News.Sayf(r.Say, "limit", "%s", r.hold)
 		r.saidHold = r.hold
 	}
 }
@@ -48,21 +49,22 @@ func (r *Reporter) printSamples(s job.Status) {
 	switch {
 	case c.Samples == 0:
 	case trained >= c.Samples:
-		r.Say("samples    all %d were trained", c.Samples)
+		notice.Summary.Sayf(r.Say, "samples", "all %d were trained", c.Samples)
 	default:
-		r.Say("samples    at least %d of %d were trained (%d %%)", trained, c.Samples, 100*trained/c.Samples)
+		notice.Summary.Sayf(r.Say, "samples",
+			"at least %d of %d were trained (%d %%)", trained, c.Samples, 100*trained/c.Samples)
 	}
 }
 
 // printHolds prints the reasons for which the run has given up speed.
 func (r *Reporter) printHolds(s job.Status) {
 	if !s.Follows && r.hold != "" {
-		r.Say("held back  %s", r.hold)
+		notice.Summary.Sayf(r.Say, "held back", "%s", r.hold)
 	}
 	for cause, steps := range s.Holds.By {
 		if percent := 100 * steps / max(s.Holds.Steps, 1); percent >= minHeldPercent {
 			text := cmp.Or(holdTexts[job.Cause(cause)], r.hold, "the script limits the gain")
-			r.Say("held back  in %d %% of the steps: %s", percent, text)
+			notice.Summary.Sayf(r.Say, "held back", "in %d %% of the steps: %s", percent, text)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 // jobWarnings records what has been reported about the run's clock.
@@ -113,7 +114,8 @@ func (r *Reporter) Agreed(final *protocol.Final, unconfirmed []consensus.Peer) {
 		return
 	}
 	if final.StoppedAt > 0 {
-		r.Say("decision   the script of %s has ended training at step %d of %d, and all peers take its model",
+		notice.News.Sayf(r.Say, "decision",
+			"the script of %s has ended training at step %d of %d, and all peers take its model",
 			r.Members.Name(final.Source), final.StoppedAt, final.Total)
 	}
 	if final.Shortfall > 0 {
@@ -164,9 +166,9 @@ func (r *Reporter) AdviseOnGain(s job.Status) {
 	}
 	r.advised = true
 	if why := consensus.NoGain(r.Options); why != "" {
-		r.Say("advice     more peers do not shorten this run, because %s: use recipe auto", why)
+		notice.News.Sayf(r.Say, "advice", "more peers do not shorten this run, because %s: use recipe auto", why)
 	} else if !s.Follows && r.hold == "" {
-		r.Say("advice     this loop runs its own schedule, so more peers do not shorten the run: " +
+		notice.News.Sayf(r.Say, "advice", "this loop runs its own schedule, so more peers do not shorten the run: "+
 			"write it as `for step in starling.steps(T)`")
 	}
 }

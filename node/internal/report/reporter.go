@@ -9,6 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/observe"
@@ -118,7 +119,9 @@ func (r *Reporter) warn(id, label, text string) {
 }
 
 // sayWarning prints a warning with the number under which docs/reference/WARNINGS.md lists it.
-func (r *Reporter) sayWarning(id, label, text string) { r.Say("%-10s %s (%s)", label, text, id) }
+func (r *Reporter) sayWarning(id, label, text string) {
+	notice.Warning.Sayf(r.Say, label, "%s (%s)", text, id)
+}
 
 // debouncer follows a condition, but ignores changes that last less than minInterval.
 type debouncer struct {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/train/remote"
@@ -141,7 +142,10 @@ func (s *Supervisor) run() {
 			s.exited <- Exit{ReasonFailed, fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, lastLines(stderr))}
 			return
 		}
-		s.say("trainer    %s: %v; it starts again in %s", s, err, backoff)
+		notice.Notice{
+			Kind: notice.Crash, Label: "trainer", Cause: notice.CauseIn(stderr),
+			Text: fmt.Sprintf("%s: %v; it starts again in %s", s, err, backoff),
+		}.Say(s.say)
 		select {
 		case <-time.After(backoff):
 		case <-s.ending:

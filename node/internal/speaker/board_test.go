@@ -93,7 +93,8 @@ func TestNotesAreBounded(t *testing.T) {
 
 func TestAScriptLearnsOfAStop(t *testing.T) {
 	b := newBoard("a")
-	socket, stop, err := Serve(b)
+	warnings := make(chan string, 1)
+	socket, stop, err := Serve(b, func(text string) { warnings <- text })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,9 +105,9 @@ func TestAScriptLearnsOfAStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	fmt.Fprint(conn, "{}")
+	fmt.Fprint(conn, `{"warn": "slow"}`)
 	var got reply
-	if err := json.NewDecoder(conn).Decode(&got); err != nil || !got.Speaks || !got.Stopped {
+	if err := json.NewDecoder(conn).Decode(&got); err != nil || !got.Speaks || !got.Stopped || <-warnings != "slow" {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

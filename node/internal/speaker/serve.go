@@ -19,6 +19,7 @@ const Variable = "STARLING_BOARD"
 type request struct {
 	Post []note   `json:"post"`
 	Read []string `json:"read"` // keys
+	Warn string   `json:"warn"` // a warning of the Python package
 }
 
 type reply struct {
@@ -30,7 +31,7 @@ type reply struct {
 
 // Serve answers one request on each connection to a private Unix socket. Unlike the trainer's socket, it works in any
 // process of the script, and also before and after training.
-func Serve(b *Board) (socket string, stop func(), err error) {
+func Serve(b *Board, warn func(text string)) (socket string, stop func(), err error) {
 	dir, err := environ.SocketDir()
 	if err != nil {
 		return "", nil, fmt.Errorf("create the socket for worker.speakers: %w", err)
@@ -47,18 +48,21 @@ func Serve(b *Board) (socket string, stop func(), err error) {
 			if err != nil {
 				return
 			}
-			go b.serve(conn)
+			go b.serve(conn, warn)
 		}
 	}()
 	return socket, func() { _, _ = listener.Close(), os.RemoveAll(dir) }, nil
 }
 
 // serve leaves every failure to the script, which sees that the connection ends without a reply.
-func (b *Board) serve(conn net.Conn) {
+func (b *Board) serve(conn net.Conn, warn func(string)) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	var r request
 	if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&r) == nil {
+		if r.Warn != "" {
+			warn(r.Warn)
+		}
 		_ = json.NewEncoder(conn).Encode(b.handle(r)) //nolint:errchkjson // see above
 	}
 }

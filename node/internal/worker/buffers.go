@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/script"
@@ -226,8 +227,9 @@ func (e *External) receiveBuffers() {
 		return
 	}
 	if d.Discard(); err != nil {
-		e.say("warning    the model came without its buffers (%v), so this peer keeps its own: upgrade starling and its "+
-			"Python package on all peers, or set the same seed on all if the script draws buffers at random", err)
+		notice.Warning.Sayf(e.say, "warning",
+			"the model came without its buffers (%v), so this peer keeps its own: upgrade starling and its "+
+				"Python package on all peers, or set the same seed on all if the script draws buffers at random", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
@@ -215,7 +216,7 @@ func (e *External) attachAndResume(t *remote.Trainer) {
 		err = e.mode.resume()
 	}
 	if err != nil { // it holds nothing worth saving
-		e.say("trainer    %v", err)
+		notice.Refusal.Sayf(e.say, "trainer", "%v", err)
 		e.release()
 	} else {
 		e.addSettings(t.Identity().Settings)
@@ -416,7 +417,7 @@ func (e *External) limitTurn() (done func() bool) {
 	limit := e.turnGrace + time.Duration(e.model.Params/paramsPerSecond)*time.Second
 	return time.AfterFunc(limit, func() {
 		if t := e.attached.Load(); t != nil {
-			e.say("trainer    %s has not answered for %s", t, limit)
+			notice.Warning.Sayf(e.say, "trainer", "%s has not answered for %s", t, limit)
 			t.Close()
 		}
 	}).Stop

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -85,7 +86,8 @@ func (e *External) SettleBuffers(ctx context.Context) {
 	defer e.limitTurn()()
 	e.receiveBuffers()
 	if e.download.Load() != nil && (e.knownToHaveBuffers() || e.saved.Buffers != nil) {
-		e.say("warning    the model came without its buffers (this peer ended before its script had them), so this " +
-			"peer keeps its own: take the model from another peer")
+		notice.Warning.Sayf(e.say, "warning",
+			"the model came without its buffers (this peer ended before its script had them), so this "+
+				"peer keeps its own: take the model from another peer")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"io"
 
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
@@ -77,8 +78,9 @@ func (e *External) addSettings(settings map[string]string) {
 // noteSamples records the samples of a later trainer for the next start, because the neighbours have the first number.
 func (e *External) noteSamples(samples uint64) {
 	if e.samples.Swap(samples) != samples && samples != e.model.Samples {
-		e.say("warning    the script declares %d samples, and this agent began with %d: the new number counts once the "+
-			"agent has saved a checkpoint and is started again", samples, e.model.Samples)
+		notice.Warning.Sayf(e.say, "warning",
+			"the script declares %d samples, and this agent began with %d: the new number counts once the "+
+				"agent has saved a checkpoint and is started again", samples, e.model.Samples)
 	}
 }
 
@@ -102,7 +104,8 @@ func (e *External) checkFrozen() error {
 			return e.trainer.Refuse(remote.CodeValues,
 				"%q is frozen but has changed, and no copy was saved yet: restart the agent", t.Name)
 		default:
-			e.say("trainer    %q is frozen but has changed: keeping the saved values; --fresh starts anew", t.Name)
+			notice.Warning.Sayf(e.say, "trainer",
+				"%q is frozen but has changed: keeping the saved values; --fresh starts anew", t.Name)
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/internal/cores"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
@@ -250,7 +251,8 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		var err error
 		r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring)
 		if err != nil && !p.trainer.Gone() {
-			p.say("warning    cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
+			notice.Storage.Sayf(p.say, "warning",
+				"cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
 		}
 	}
 	return r
@@ -325,7 +327,7 @@ func (p *inPlace) dismiss(why string) {
 		_ = p.trainer.SettleVariances() // capture reports a trainer that has gone
 	}
 	if p.unsaved = p.capture(); p.unsaved != nil {
-		p.say("trainer    its last state is not kept: %v", p.unsaved)
+		notice.Warning.Sayf(p.say, "trainer", "its last state is not kept: %v", p.unsaved)
 	}
 	if p.trainer != nil {
 		p.stop(nil, why)

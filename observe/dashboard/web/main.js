@@ -7,6 +7,7 @@ import { drawGraph } from "./graph.js";
 import { drawPeers } from "./peers.js";
 import { drawScores, mainFigure } from "./scores.js";
 import { connect, state } from "./state.js";
+import { followTroubles } from "./troubles.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
 
@@ -123,3 +124,4 @@ state.changed = () => {
 find("#filter").oninput = find("#logarithmic").onchange = find("#by-step").onchange = state.changed;
 matchMedia("(prefers-color-scheme: dark)").onchange = state.changed;
 connect();
+followTroubles();

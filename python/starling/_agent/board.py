@@ -6,6 +6,7 @@ docs/reference/SPEAKER.md has the protocol. It works in any process of a script,
 from __future__ import annotations
 
 import json
+import logging
 import os
 import socket
 from collections.abc import Mapping
@@ -25,6 +26,9 @@ class Reply(NamedTuple):
     notes: Mapping[str, Any] = {}
 
 
+GONE = Reply(speaks=False)
+
+
 def exists() -> bool:
     """Report whether the run has a speaker."""
     return bool(os.environ.get(VARIABLE))
@@ -42,7 +46,7 @@ def ask(**request: Any) -> Reply:
             with connection.makefile("rb") as stream:
                 reply = json.loads(stream.readline())
     except (OSError, ValueError, RecursionError):
-        return Reply(speaks=False)
+        return GONE
     return Reply(*(reply[field] for field in Reply._fields))
 
 
@@ -59,6 +63,12 @@ def read(key: str) -> Any:
     return ask(read=[key]).notes.get(key)
 
 
+def relay(record: logging.LogRecord) -> bool:
+    """Let the agent report a warning, because the launcher shows only one peer's output. It is a filter of logging."""
+    is_wanted = exists() and record.levelno >= logging.WARNING and not record.exc_info
+    return not is_wanted or ask(warn=record.getMessage()[:MAX_NOTE]) is GONE
+
+
 def speaks() -> bool:
     """Report whether this peer should publish the run's results, as by an upload or a write to a shared folder.
 
@@ -67,3 +77,6 @@ def speaks() -> bool:
     """
     reply = ask()
     return reply.speaks and not reply.stopped
+
+
+logging.getLogger("starling").addFilter(relay)

@@ -17,17 +17,22 @@ import (
 func (r *Run) config(p Peer) string {
 	contacts := []string{}
 	for _, e := range r.contacts(p) {
-		for _, h := range e.Hosts {
+		for _, a := range e.Addresses() {
 			kind := "dns"
-			if ip := net.ParseIP(h); ip.To4() != nil {
+			if ip := net.ParseIP(a.Host); ip.To4() != nil {
 				kind = "ip4"
 			} else if ip != nil {
 				kind = "ip6"
 			}
-			contacts = append(contacts, fmt.Sprintf("/%s/%s/tcp/%d/p2p/%s", kind, h, e.Port, e.ID))
+			contacts = append(contacts, fmt.Sprintf("/%s/%s/tcp/%d/p2p/%s", kind, a.Host, a.Port, e.ID))
 			if !r.Loopback {
-				contacts = append(contacts, fmt.Sprintf("/%s/%s/udp/%d/quic-v1/p2p/%s", kind, h, e.Port, e.ID))
+				contacts = append(contacts, fmt.Sprintf("/%s/%s/udp/%d/quic-v1/p2p/%s", kind, a.Host, a.Port, e.ID))
 			}
+		}
+	}
+	for _, t := range p.Tunnels {
+		if to, err := r.Peer(t.To); err == nil {
+			contacts = append(contacts, fmt.Sprintf("/ip4/127.0.0.1/tcp/%d/p2p/%s", t.Port, to.Endpoint.ID))
 		}
 	}
 	type section = map[string]any

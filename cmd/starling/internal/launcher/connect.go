@@ -15,23 +15,17 @@ import (
 
 // connect opens a session for every peer, and finds those to start. Only a run in progress tolerates a dead host.
 func (s *startup) connect(ctx context.Context) error {
-	byHost := map[[2]string][]*member{}
 	for i := range s.run.Peers {
-		m := &member{Peer: &s.run.Peers[i]}
-		key := [2]string{m.Destination, m.Dir}
-		s.all, byHost[key] = append(s.all, m), append(byHost[key], m)
+		s.all = append(s.all, &member{Peer: &s.run.Peers[i]})
 	}
-	have, err := findAgents(s.run.Agents)
-	if err != nil {
-		return err
-	}
-	_ = each(s.all, func(m *member) error {
-		if group := byHost[[2]string{m.Destination, m.Dir}]; group[0] == m {
-			s.connectHost(ctx, group, have)
-		}
+	_ = each(byHost(s.all), func(group []*member) error {
+		s.connectHost(ctx, group)
 		return nil
 	})
 	running := s.resumes() && slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase == host.Running })
+	if s.resumes() && !running {
+		s.adopt()
+	}
 	finished := slices.ContainsFunc(s.all, s.awaitsFetch)
 	if running && !slices.Equal(s.last.Command, s.run.Command) {
 		return fmt.Errorf("run %s is still training with another command: end it first with %s", s.run.Name,
@@ -77,23 +71,35 @@ func (s *startup) dropDeadAdditions() {
 // awaitsFetch reports whether a peer has the result of this command. One that was left out of the last start has not.
 func (s *startup) awaitsFetch(m *member) bool {
 	return s.resumes() && m.status.Phase == host.Finished && !s.last.Ended && !s.last.Stopped &&
-		s.last.find(*m.Peer) >= 0 && slices.Equal(s.last.Command, s.run.Command)
+		(s.last.find(*m.Peer) >= 0 || m.moved) && slices.Equal(s.last.Command, s.run.Command)
 }
 
-// connectHost connects the peers of one host in turn, because sshd limits concurrent logins.
-func (s *startup) connectHost(ctx context.Context, group []*member, have agents) {
-	var program string
-	var err error
-	if !group[0].local() {
-		program, err = s.install(ctx, s.run, group[0].Host, have)
+// byHost groups members by their destinations.
+func byHost(members []*member) (groups [][]*member) {
+	for _, m := range members {
+		if at := slices.IndexFunc(groups, func(g []*member) bool { return g[0].Destination == m.Destination }); at >= 0 {
+			groups[at] = append(groups[at], m)
+		} else {
+			groups = append(groups, []*member{m})
+		}
 	}
-	for _, m := range group {
-		if m.err = err; err != nil {
+	return groups
+}
+
+func (s *startup) connectHost(ctx context.Context, group []*member) {
+	for i, m := range group {
+		if i > 0 && m.isBeside(*group[i-1].Peer) {
+			m.Program = group[i-1].Program
+			m.Volume = group[i-1].Volume
+			m.err = group[i-1].err
+		} else {
+			m.err = s.install(ctx, s.run, m.Peer, s.agents)
+		}
+		if m.err != nil {
 			continue
 		}
-		m.Program = program
 		if m.session, m.err = s.Launcher.connect(ctx, s.run, *m.Peer); m.err == nil {
-			m.status, m.err = m.Status(host.Offsets{Output: -1, Printed: -1})
+			m.status, m.err = m.Status(host.NoOutput)
 			m.err = m.cause(m.err)
 		}
 		if m.err == nil && m.machine.Version != build.Version {

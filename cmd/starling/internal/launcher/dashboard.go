@@ -1,46 +1,56 @@
 package launcher
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"io"
+	"log/slog"
 	"net"
-	"sync"
+	"net/http"
+	"net/http/httputil"
 )
 
-// Forward connects each connection of a listener to the dashboard of a peer, until ctx ends. Every agent shows the
-// whole run, so choose may return any peer that answers, or false if none does.
+// troublesPath is the file from which the page reads the launcher's troubles. An agent serves an empty one.
+const troublesPath = "/dashboard/files/troubles.json"
+
+// Forward serves the dashboard of a peer on a listener, until ctx ends. Every agent shows the whole run, so choose may
+// return any peer that answers, or false if none does. That agent checks each request.
 func (l *Launcher) Forward(ctx context.Context, r *Run, listener net.Listener, choose func() (Peer, bool)) {
-	var group sync.WaitGroup
-	defer group.Wait()
-	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return
+	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+		p, ok := choose()
+		if !ok {
+			return nil, net.ErrClosed
 		}
-		group.Go(func() {
-			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			if p, ok := choose(); !ok || l.with(ctx, r, p, func(s *session) error { return tunnel(s, conn) }) != nil {
-				_, _ = conn.Read(make([]byte, 4096)) // a client discards an answer that precedes its request
-				_, _ = io.WriteString(conn, notReady)
-			}
-		})
-	}
+		return l.join(ctx, r, p, func(s *session) error { return s.Tunnel() })
+	}}
+	defer transport.CloseIdleConnections()
+	server := &http.Server{ReadHeaderTimeout: answerTimeout, Handler: &httputil.ReverseProxy{
+		Transport: transport,
+		Rewrite: func(request *httputil.ProxyRequest) {
+			request.Out.URL.Scheme = "http"
+			request.Out.URL.Host = Local
+		},
+		ModifyResponse: l.addTroubles,
+		ErrorHandler:   notReady,
+		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelError), // a stream ends whenever its agent does
+	}}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	_ = server.Serve(listener) // it ends when it is closed
 }
 
-const notReady = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain\r\nRefresh: 2\r\nConnection: close\r\n" +
-	"\r\nNo peer answers yet. This page loads again in a moment.\n"
-
-func tunnel(s *session, conn net.Conn) error {
-	from, to, err := s.Tunnel()
-	if err != nil {
-		return err
+func (l *Launcher) addTroubles(response *http.Response) error {
+	if response.Request.URL.Path != troublesPath || response.StatusCode != http.StatusOK {
+		return nil
 	}
-	go func() {
-		_, _ = io.Copy(to, conn) // either end may close the connection
-		s.close()
-	}()
-	_, _ = io.Copy(conn, from)
-	return nil
+	text, err := json.Marshal(l.troubles.list())
+	defer response.Body.Close()
+	response.Body = io.NopCloser(bytes.NewReader(text))
+	response.Header.Del("Content-Length")
+	return err
+}
+
+func notReady(w http.ResponseWriter, _ *http.Request, _ error) {
+	w.Header().Set("Refresh", "2")
+	http.Error(w, "No peer answers yet. This page loads again in a moment.", http.StatusServiceUnavailable)
 }

@@ -31,6 +31,9 @@ func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View) error {
 	default: // the model takes a name that they have left free
 		err = errors.Join(l.returnFiles(ctx, r, from), l.Fetch(ctx, r, views, Wanted{}))
 	}
+	if err == nil {
+		l.freeMemory(ctx, r, views)
+	}
 	if from.Error != "" {
 		return errors.Join(err, fmt.Errorf("%w; the last lines of %s:\n%s", ErrAfterTraining, from.Peer.Name, from.Error))
 	}

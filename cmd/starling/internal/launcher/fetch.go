@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 		v := &views[slices.Index(names(peers), p.Name)]
 		v.Peer, v.Seen = p, true
 		v.Err = l.with(ctx, r, p, func(s *session) (err error) {
-			v.Status, err = s.Status(host.Offsets{Output: -1, Printed: -1})
+			v.Status, err = s.Status(host.NoOutput)
 			return err
 		})
 		return nil
@@ -47,7 +48,7 @@ func rank(views []View) []View {
 		case bDone:
 			return 1
 		}
-		return cmp.Compare(b.Saved.Steps, a.Saved.Steps)
+		return b.Saved.Compare(a.Saved)
 	})
 	return ranked
 }
@@ -86,7 +87,8 @@ type Wanted struct {
 // outputName returns the name for the model of a peer. Any model but the run's result gets a name of its own.
 func (l *Launcher) outputName(r *Run, from View, want Wanted, d host.Delivery) string {
 	base := cmp.Or(want.Base, "model")
-	if want.OnePeer || r.Final != "" && r.Final != from.Saved.Hash {
+	isOlder := from.Phase != host.Finished && from.Saved.Step() < r.WrittenStep
+	if want.OnePeer || isOlder || r.Final != "" && r.Final != from.Saved.Hash {
 		base += "-" + from.Peer.Name
 	}
 	if want.Average != "" {
@@ -104,7 +106,14 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted)
 	if err = cmp.Or(err, l.checkOutput(want.Output)); err != nil {
 		return err
 	}
+	if !want.OnePeer && count(views, host.Finished) == 0 {
+		l.BackUp(ctx, r, views)
+	}
 	ranked := rank(views)
+	isUnfinished := count(views, host.Finished) == 0 || len(ranked) == 0
+	if kept := l.backupView(ctx, r); !want.OnePeer && isUnfinished && kept.Saved.Compare(furthest(views).Saved) > 0 {
+		ranked = slices.Insert(ranked, 0, kept)
+	}
 	if len(ranked) == 0 {
 		return l.noModel(r, views)
 	}
@@ -118,19 +127,15 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted)
 		if v.Phase != host.Finished && ranked[0].Phase == host.Finished {
 			break
 		}
-		var written string
-		var model host.Delivery
-		err := l.with(ctx, r, v.Peer, func(s *session) error {
-			return s.Export(host.Format{Kind: kind, Average: want.Average}, func(d host.Delivery, content io.Reader) error {
-				written, model = l.outputName(r, v, want, d), d
-				return l.storeModel(written, d, content)
-			})
-		})
+		written, model, err := l.export(ctx, r, v, want, kind)
 		if errs = append(errs, err); err == nil {
 			l.reportModel(r, views, v, written, model.Report)
 			return l.update(r, func(r *Run) {
 				if v.Phase == host.Finished && count(views, host.Running) == 0 && len(views) == len(r.Peers) {
 					r.Ended, r.Final = true, cmp.Or(r.Final, v.Saved.Hash)
+				}
+				if !want.OnePeer {
+					r.WrittenStep = max(r.WrittenStep, v.Saved.Step())
 				}
 				if r.Written == nil {
 					r.Written = map[string]string{}
@@ -143,6 +148,45 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted)
 	}
 	return fmt.Errorf("%w\nthe model stays on the hosts: %s tries again",
 		errors.Join(errs...), hint.Command("run", "fetch"))
+}
+
+// export writes the model of a peer, and returns its name. It works on this machine if the checkpoint is here already,
+// or if the host has no room.
+func (l *Launcher) export(
+	ctx context.Context, r *Run, from View, want Wanted, kind string,
+) (written string, model host.Delivery, err error) {
+	exportAt := func(s *session) error {
+		return s.Export(host.Format{Kind: kind, Average: want.Average}, func(d host.Delivery, content io.Reader) error {
+			written, model = l.outputName(r, from, want, d), d
+			return l.storeModel(written, d, content)
+		})
+	}
+	if kept := l.backupView(ctx, r).Saved; kept.Hash != from.Saved.Hash || kept.Steps != from.Saved.Steps {
+		if !from.Saved.InMemory {
+			if err = l.with(ctx, r, from.Peer, exportAt); err == nil || !lacksRoom.MatchString(err.Error()) {
+				return written, model, err
+			}
+		}
+		kept, copyErr := l.copyCheckpoint(ctx, r, from.Peer, backup)
+		if copyErr != nil || kept.Hash != from.Saved.Hash {
+			return "", model, cmp.Or(err, copyErr, named(from.Peer.Name, errors.New("its disk is full: "+host.DiskAdvice)))
+		}
+	}
+	err = l.with(ctx, r, backup, exportAt)
+	return written, model, err
+}
+
+// lacksRoom matches the system's words for a full disk in the error of a host.
+var lacksRoom = regexp.MustCompile(`no space left|quota exceeded`)
+
+// freeMemory releases the checkpoints that hosts hold in memory, once the final model is on this machine.
+func (l *Launcher) freeMemory(ctx context.Context, r *Run, views []View) {
+	_ = each(views, func(v View) error { // a host that does not answer frees it when it restarts
+		if !r.Ended || !v.Saved.InMemory {
+			return nil
+		}
+		return l.with(ctx, r, v.Peer, func(s *session) error { return s.FreeMemory() })
+	})
 }
 
 func (l *Launcher) noModel(r *Run, views []View) error {
@@ -178,10 +222,6 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 	for _, v := range views {
 		if text := caveat(v, from, len(views)); text != "" {
 			l.Say("warning", "%s", text)
-		}
-		if v.restarts > 0 {
-			l.Say("warning", "the script of %s has failed during the run (restarts: %d), so its data count less: %s "+
-				"prints the errors", v.Peer.Name, v.restarts, hint.Command("run", "logs", v.Peer.Name))
 		}
 	}
 	if r.steps > 0 && !slices.ContainsFunc(views, func(v View) bool { return v.Saved.Steps > r.steps }) {

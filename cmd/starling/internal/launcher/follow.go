@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 const (
@@ -34,11 +35,10 @@ type View struct {
 	asked     time.Time // when the launcher began the request that this view answers
 	mayRejoin bool      // it was found interrupted on a new connection
 
-	total     uint64        // the step at which its run ends, as last reported; 0: unknown
-	loadTime  time.Duration // for which the launcher has seen it load
-	summary   []string      // what its agent has said of the run at its end
-	wasEnding bool          // that was its activity when its agent last answered
-	restarts  int           // of its script, as far as the launcher has seen them
+	total     uint64          // the step at which its run ends, as last reported; 0: unknown
+	loadTime  time.Duration   // for which the launcher has seen it load
+	summary   []notice.Notice // what its agent has said of the run at its end
+	wasEnding bool            // that was its activity when its agent last answered
 }
 
 // record stores the answer to a request that began at the given time.
@@ -69,13 +69,12 @@ var (
 // A follower holds the state of Follow.
 type follower struct {
 	*Launcher
-	mu       sync.Mutex
-	run      *Run
-	views    []*View
-	trained  bool            // some peer has taken a step
-	warnings map[string]bool // those that were printed
-	busy     bool            // another command was changing the run at the last snapshot
-	settled  time.Time       // since when none is
+	mu      sync.Mutex
+	run     *Run
+	views   []*View
+	trained bool      // some peer has taken a step
+	busy    bool      // another command was changing the run at the last snapshot
+	settled time.Time // since when none is
 
 	// Only the goroutine of Follow uses these.
 	waiting  waitList
@@ -86,12 +85,15 @@ type follower struct {
 // times a second. It starts a peer again that it finds interrupted when it reaches its host. If ctx ends, the run
 // continues.
 func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]View, error) {
-	f := &follower{Launcher: l, run: r, warnings: map[string]bool{}}
+	f := &follower{Launcher: l, run: r}
 	f.waiting.minPeers = r.minPeers()
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer l.unattended.Store(false)
+	watchers.Go(func() { f.carry(watching) })
+	watchers.Go(func() { f.keepBackup(watching) })
 	for {
 		added, err := f.reload()
 		if err != nil {
@@ -102,6 +104,7 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 		}
 		views, stopped, trained := f.snapshot()
 		show(views)
+		l.unattended.CompareAndSwap(false, seen(views))
 		switch {
 		case !seen(views):
 		case !trained && failedAtStart(views):
@@ -117,10 +120,8 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 			}
 			f.attend(ctx, r, views)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, pollInterval) {
 			return views, ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -141,6 +142,13 @@ func (f *follower) reload() (added []*View, err error) {
 	}
 	f.views = append(f.views, added...)
 	return added, nil
+}
+
+// current returns the latest record.
+func (f *follower) current() *Run {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.run
 }
 
 func (f *follower) snapshot() (views []View, stopped, trained bool) {
@@ -225,9 +233,10 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		f.stopRemaining(ctx, r, views)
 		if ranked := rank(views); len(ranked) > 0 {
 			for _, line := range ranked[0].summary {
-				f.sayLabelled(line)
+				f.Say(line.Label, "%s", line.Text)
 			}
 		}
+		f.repeatTroubles()
 		return ctx.Err()
 	case stopped:
 	case f.waiting.stage == lacking:

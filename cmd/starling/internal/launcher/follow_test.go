@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 func view(phase host.Phase) View { return View{Seen: true, Status: host.Status{Phase: phase}} }
@@ -39,7 +40,7 @@ func TestAPeerRejoinsOnlyARunInProgress(t *testing.T) {
 func TestOneScriptAndEachWarningArePrinted(t *testing.T) {
 	t.Parallel()
 	var said []string
-	f := &follower{run: &Run{}, warnings: map[string]bool{}, Launcher: &Launcher{
+	f := &follower{run: &Run{}, Launcher: &Launcher{
 		Say: func(label, format string, args ...any) { said = append(said, label+" "+fmt.Sprintf(format, args...)) },
 	}}
 	for _, name := range []string{"a", "b"} {
@@ -47,14 +48,14 @@ func TestOneScriptAndEachWarningArePrinted(t *testing.T) {
 	}
 	status := host.Status{
 		Phase: host.Running, Printed: []byte("100%s\n"),
-		Output: []byte("joined     x\nbatches    y\nwarning    W1: slow\n           next: wait\nstep 1\n           detail\n"),
+		Notices: []notice.Notice{{Kind: notice.News, Label: "batches", Text: "y"}, {Kind: notice.Advice, Text: "W1: slow"}},
 	}
 	a, b := &watcher{follower: f, view: f.views[0]}, &watcher{follower: f, view: f.views[1]}
 	a.update(status, true)
 	b.update(status, true)
-	a.update(host.Status{Phase: host.Failed}, false)
+	a.update(host.Status{Phase: host.Failed, Error: "code 6\n  KeyError: 1\n"}, false)
 	b.update(host.Status{Phase: host.Running, Printed: []byte("on\n")}, false)
-	want := []string{"a | 100%s", "batches y", "warning a: W1: slow", " next: wait", "b | on"}
+	want := []string{"a | 100%s", "batches y", "warning a: W1: slow", "warning a: it has failed: KeyError: 1", "b | on"}
 	if !slices.Equal(said, want) {
 		t.Errorf("got %q, want %q", said, want)
 	}
@@ -147,12 +148,11 @@ func TestAPeerThatAnotherCommandRestartsDoesNotEndTheRun(t *testing.T) {
 
 func TestTheSummaryNamesAPeerThatHasNotFinished(t *testing.T) {
 	t.Parallel()
-	early, restarted := view(host.Finished), view(host.Finished)
+	early := view(host.Finished)
 	early.StepsLeft = 7
-	restarted.restarts = 3
 	for want, other := range map[string]View{ // all have the same model
 		"has not finished, so": view(host.Stopped), "still runs": view(host.Running),
-		"7 of the run's steps left": early, "restarts: 3": restarted,
+		"7 of the run's steps left": early,
 	} {
 		var said string
 		l := &Launcher{Say: func(_, format string, args ...any) { said += fmt.Sprintf(format, args...) }}

@@ -11,10 +11,11 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/settings"
 )
 
-// MaxPeers is the largest number of peers that the launcher manages. It keeps a connection open for each.
+// MaxPeers is the largest number of peers that the launcher manages.
 const MaxPeers = 256
 
 // Local is the destination that stands for the launcher's machine, without ssh.
@@ -25,6 +26,7 @@ type Host struct {
 	Destination string `json:"destination"` // as for ssh, or Local
 
 	Count   int     `json:"peers,omitempty"`
+	PerGPU  bool    `json:"per_gpu,omitempty"` // Count is 0 until its free GPUs are counted
 	Dir     string  `json:"dir,omitempty"`
 	Folder  string  `json:"folder,omitempty"`
 	Venv    string  `json:"venv,omitempty"`
@@ -58,7 +60,10 @@ func (h *Host) SetOption(name, value string) (err error) {
 	}
 	switch name {
 	case "peers", "slots": // the word of MPI and DeepSpeed
-		h.Count, err = parseCount(value, MaxPeers)
+		h.Count = 0
+		if h.PerGPU = value == "gpus"; !h.PerGPU {
+			h.Count, err = parseCount(value, MaxPeers)
+		}
 	case "port":
 		h.Port, err = parseCount(value, 65535)
 	case "venv":
@@ -69,7 +74,7 @@ func (h *Host) SetOption(name, value string) (err error) {
 		h.Folder = value
 	case "address":
 		if h.Address = value; !isAddress(value) {
-			err = errors.New("give an IP address or a host name, without a port")
+			err = errors.New("give an IP address or a host name, with :PORT if another port is forwarded")
 		}
 	case "slow":
 		h.Slow, err = strconv.ParseFloat(strings.TrimSuffix(value, "x"), 64)
@@ -97,37 +102,58 @@ func parseCount(text string, most int) (int, error) {
 
 var dnsName = regexp.MustCompile(`^\w[\w.-]*$`)
 
-func isAddress(text string) bool { return net.ParseIP(text) != nil || dnsName.MatchString(text) }
+func isAddress(text string) bool {
+	name := host.ParseAddress(text, 0).Host
+	return net.ParseIP(name) != nil || dnsName.MatchString(name)
+}
 
 // ParseHostFile reads lines of a destination and its options, as in gpu1 peers=2 venv="~/my env". An option that a
 // line lacks is that of defaults.
 func ParseHostFile(name, text string, defaults Host) (hosts []Host, err error) {
 	for number, line := range strings.Split(text, "\n") {
-		words, err := splitWords(line)
-		if err == nil && len(words) == 0 {
-			continue
-		}
-		h := defaults
-		for i := 0; i < len(words) && err == nil; i++ {
-			option, value, ok := strings.Cut(words[i], "=")
-			switch {
-			case i == 0:
-				h.Destination = words[0]
-			case !ok:
-				err = fmt.Errorf("%q is not an option such as peers=2: write one host on each line", words[i])
-			default:
-				err = h.SetOption(option, value)
-			}
+		more, err := parseLine(line, defaults)
+		if hosts = append(hosts, more...); len(hosts) > MaxPeers {
+			err = errTooMany
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, number+1, err)
 		}
-		hosts = append(hosts, h)
 	}
 	if len(hosts) == 0 {
 		return nil, fmt.Errorf("%s names no host: write one on each line", name)
 	}
 	return hosts, nil
+}
+
+// maxHostLine bounds a line of a host file.
+const maxHostLine = 8192
+
+func parseLine(line string, h Host) ([]Host, error) {
+	if len(line) > maxHostLine {
+		return nil, fmt.Errorf("the line has more than %d bytes: write one host on each line", maxHostLine)
+	}
+	words, err := splitWords(line)
+	if err != nil || len(words) == 0 {
+		return nil, err
+	}
+	list := words[0]
+	for _, word := range words[1:] {
+		option, value, isOption := strings.Cut(word, "=")
+		switch {
+		case isOption:
+			err = h.SetOption(option, value)
+		case strings.HasSuffix(list, ",") || strings.HasPrefix(word, ","):
+			list += word
+		case portOption.MatchString(strings.Join(words, " ")):
+			err = errors.New("this is a command of ssh: " + PortAdvice)
+		default:
+			err = fmt.Errorf("%q is not an option such as peers=2: write one host on each line", word)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return ExpandHosts(strings.TrimSuffix(list, ","), h)
 }
 
 // splitWords splits a line at spaces outside quotes, up to a word that begins with #.
@@ -168,16 +194,18 @@ func AddPeers(peers []Peer, hosts []Host) ([]Peer, error) {
 		counts[p.Destination]++
 	}
 	for _, h := range hosts {
-		if h.Destination == "" || strings.ContainsFunc(h.Destination, unicode.IsControl) {
-			return nil, fmt.Errorf("%q is not a host: give a destination of ssh, such as gpu1 or ada@192.0.2.7", h.Destination)
-		}
 		for i := range max(h.Count, 1) {
 			p := Peer{Host: h, Index: counts[h.Destination], Added: first > 0}
+			if public := host.ParseAddress(h.Address, 0); public.Port != 0 { // it leads to one port of the host
+				public.Port += i
+				p.Address = public.String()
+				p.Port = cmp.Or(p.Port, host.DefaultPort)
+			}
 			if counts[h.Destination]++; p.Port != 0 {
 				p.Port += i
 			}
 			if peers = append(peers, p); len(peers) > MaxPeers {
-				return nil, fmt.Errorf("a run of the launcher has at most %d peers: invite the others", MaxPeers)
+				return nil, errTooMany
 			}
 		}
 	}

@@ -32,16 +32,24 @@ ada@192.0.2.7	venv="~/my env" 'dir=/scratch/a#1' address=lab.example.org slow=2.
 func TestBadHostFiles(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"":                     "hosts names no host",
-		"a\nb c":               `hosts:2: "c" is not an option`,
-		"a venv='x":            "hosts:1: the quote ' is not closed",
-		"a port=65536":         "give a number from 1 to 65535",
-		"a peers=-1":           "give a number from 1 to 256",
-		"a slow=0.5":           "give a factor from 1 to 1000",
-		"a address=b:4001":     "without a port",
-		"a address=b/tcp/1":    "give an IP address or a host name",
-		"a dir='x\x1b[2J'":     "has a control character",
-		"a\n\n\nb link=slowly": "hosts:4: link",
+		"":                         "hosts names no host",
+		"a\nb c":                   `hosts:2: "c" is not an option`,
+		"a venv='x":                "hosts:1: the quote ' is not closed",
+		"a port=65536":             "give a number from 1 to 65535",
+		"a peers=-1":               "give a number from 1 to 256",
+		"a slow=0.5":               "give a factor from 1 to 1000",
+		"a address=b:70000":        "with :PORT",
+		"ssh -p 2222 root@a":       PortAdvice,
+		"'root@a -p 2222'":         PortAdvice,
+		"ssh://root:secret@a":      "contains a password",
+		"a,,b":                     `"" is not a host`,
+		"gpu[3-1]":                 "as in gpu[1-3]",
+		"g[1-200][1-200][1-200]":   "at most 256 peers",
+		strings.Repeat("a", 600):   "the limit is 512",
+		strings.Repeat("a", 200e3): "more than 8192 bytes",
+		"a address=b/tcp/1":        "give an IP address or a host name",
+		"a dir='x\x1b[2J'":         "has a control character",
+		"a\n\n\nb link=slowly":     "hosts:4: link",
 	} {
 		if _, err := ParseHostFile("hosts", text, Host{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
@@ -90,5 +98,32 @@ func TestFolderOfAHost(t *testing.T) {
 		if got := (Host{Destination: "a", Dir: dir}).dir(); got != want {
 			t.Errorf("%q: got %q, want %q", dir, got, want)
 		}
+	}
+}
+
+func TestFormsOfDestinations(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"root@a:2222,[2001:db8::7]:22,2001:db8::7": "ssh://root@a:2222 ssh://[2001:db8::7]:22 2001:db8::7",
+		"ssh://root@a:22":                          "ssh://root@a:22",
+		"gpu[1-2,7],n[09-10].lab":                  "gpu1 gpu2 gpu7 n09.lab n10.lab",
+		"a, b ,c, peers=1":                         "a b c",
+	} {
+		hosts, err := ParseHostFile("hosts", line, Host{})
+		var got []string
+		for _, h := range hosts {
+			got = append(got, sshForm(h.Destination))
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q, %v", line, got, err)
+		}
+	}
+}
+
+func TestPeersOfAHostTakeConsecutiveForwardedPorts(t *testing.T) {
+	t.Parallel()
+	peers, err := AddPeers(nil, []Host{{Destination: "a", Count: 2, Address: "192.0.2.7:40100"}})
+	if err != nil || peers[1].Address != "192.0.2.7:40101" || peers[1].Port != 4002 {
+		t.Errorf("got %+v, %v", peers, err)
 	}
 }

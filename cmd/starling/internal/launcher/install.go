@@ -4,26 +4,24 @@ package launcher
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
-	"debug/buildinfo"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/subprocess"
 )
 
-// probeScript reads the folder of agents and a Python environment. It prints the host's system, the agents that it
-// has, and the first starling that the user has installed there, each after a word that no start-up file prints.
+// probeScript reads the folder of agents and a Python environment. It prints the host's system, a volume that outlasts
+// its home, the agents that it has, and the first starling that the user has installed there. Each line begins
+// with a word that no start-up file prints.
 const probeScript = `cd; IFS= read -r dir; IFS= read -r venv; echo; echo "starling-system $(uname -sm)"; ` +
+	`{ [ "$RUNPOD_POD_ID" ] || [ -e /etc/rp_environment ]; } && [ -w /workspace ] && ` +
+	`echo starling-volume /workspace/.starling; ` +
 	`for agent in "$dir"/*/starling; do [ -x "$agent" ] && echo "starling-agent $agent"; done; ` +
 	`for own in "$venv/bin/starling" "$(command -v starling)" .local/bin/starling; do ` +
 	`[ -x "$own" ] && echo "starling-own $own" && echo "starling-version $("$own" --version)" && break; done; true`
@@ -36,70 +34,19 @@ const uploadScript = `cd; IFS= read -r dir; umask 077; mkdir -p "$dir" && part=$
 var systems = strings.NewReplacer(
 	" ", "/", "Linux", "linux", "Darwin", "darwin", "x86_64", "amd64", "aarch64", "arm64")
 
-// agents maps a system, such as linux/amd64, to a program on this machine.
-type agents map[string]agent
-
-// An agent reads its file once for all hosts, and only if one of them needs that.
-type agent struct {
-	hash       func() (string, error)
-	compressed func() ([]byte, error)
-}
-
-// findAgents returns this program and the given ones, which take precedence.
-func findAgents(files []string) (agents, error) {
-	own, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	found := agents{}
-	for i, file := range append([]string{own}, files...) {
-		system := runtime.GOOS + "/" + runtime.GOARCH
-		if i > 0 {
-			if system, err = systemOf(file); err != nil {
-				return nil, fmt.Errorf("--agent: %w: give the program starling from a release's archive", err)
-			}
-		}
-		found[system] = agent{
-			hash:       sync.OnceValues(func() (string, error) { return hashFile(file) }),
-			compressed: sync.OnceValues(func() ([]byte, error) { return compress(file) }),
-		}
-	}
-	return found, nil
-}
-
-func systemOf(file string) (string, error) {
-	info, err := buildinfo.ReadFile(file)
-	if err != nil {
-		return "", err
-	}
-	if !strings.HasSuffix(info.Path, "/cmd/starling") {
-		return "", fmt.Errorf("%s is the program %s", file, info.Path)
-	}
-	values := map[string]string{}
-	for _, s := range info.Settings {
-		values[s.Key] = s.Value
-	}
-	return values["GOOS"] + "/" + values["GOARCH"], nil
-}
-
-func hashFile(name string) (string, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	hash := sha256.New()
-	_, err = io.Copy(hash, file)
-	return fmt.Sprintf("%.8x", hash.Sum(nil)), err
-}
-
 // probe returns the lines of probeScript by their first words.
-func (r *Run) probe(ctx context.Context, h Host, dir string) (map[string][]string, error) {
+func (r *Run) probe(ctx context.Context, h Host) (map[string][]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	cmd, out := r.ssh(ctx, h.Destination, probeScript), &tail{}
-	cmd.Stdin, cmd.Stdout = strings.NewReader(dir+"\n"+strings.TrimPrefix(h.Venv, "~/")+"\n"), out
-	if err := cmd.Run(); err != nil {
+	cmd.Stdin, cmd.Stdout = strings.NewReader(h.dir()+"agents\n"+strings.TrimPrefix(h.Venv, "~/")+"\n"), out
+	err := cmd.Run()
+	hasLoggedIn := err == nil || cmd.ProcessState.ExitCode() > 0 && cmd.ProcessState.ExitCode() != sshFailed
+	if hasLoggedIn && !strings.Contains(out.String(), "starling-system ") {
+		return nil, fmt.Errorf("it runs no commands of sh, and answers %q: if it is a gateway, use the address and port of "+
+			"the machine's own sshd", subprocess.LastLines(fmt.Sprintf("%s\n%s", out, cmd.Stderr), 3))
+	}
+	if err != nil {
 		return nil, r.explain(cmd, h.Destination, err)
 	}
 	found := map[string][]string{}
@@ -110,20 +57,38 @@ func (r *Run) probe(ctx context.Context, h Host, dir string) (map[string][]strin
 	return found, nil
 }
 
-// install returns the path of an agent on a host, and copies one there if necessary.
-func (l *Launcher) install(ctx context.Context, r *Run, h Host, have agents) (string, error) {
-	dir := h.dir() + "agents"
-	found, err := r.probe(ctx, h, dir)
-	if err != nil {
-		return "", err
+// install sets the Program and Volume of a peer that ssh reaches, and copies an agent to its host if necessary.
+func (l *Launcher) install(ctx context.Context, r *Run, p *Peer, have agents) error {
+	if p.local() {
+		return nil
 	}
+	var found map[string][]string
+	if err := l.withLogin(ctx, r, p.Destination, func() (err error) {
+		found, err = r.probe(ctx, p.Host)
+		return err
+	}); err != nil {
+		return err
+	}
+	if isNew := p.Endpoint.ID == ""; isNew && p.Dir == "" {
+		p.Volume = strings.Join(found["starling-volume"], "")
+	}
+	program, err := l.provideAgent(ctx, r, p.Host, found, have)
+	if err == nil {
+		p.Program = program
+	}
+	return err
+}
+
+func (l *Launcher) provideAgent(
+	ctx context.Context, r *Run, h Host, found map[string][]string, have agents,
+) (string, error) {
 	system := systems.Replace(strings.Join(found["starling-system"], ""))
 	if a, ok := have[system]; ok {
 		hash, err := a.hash()
 		if err != nil {
 			return "", err
 		}
-		program := dir + "/" + hash + "/starling"
+		program := h.dir() + "agents/" + hash + "/starling"
 		if slices.Contains(found["starling-agent"], program) {
 			return program, nil
 		}
@@ -143,19 +108,6 @@ func (l *Launcher) install(ctx context.Context, r *Run, h Host, have agents) (st
 	}
 	return "", fmt.Errorf("%s: install starling-mesh %s there, or pass the agent for that system with --agent",
 		problem, build.Version)
-}
-
-func compress(name string) ([]byte, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	var compressed bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&compressed, gzip.BestSpeed) // the level is valid
-	_, err = io.Copy(w, file)
-	err = errors.Join(err, w.Close())
-	return compressed.Bytes(), err
 }
 
 func (r *Run) upload(ctx context.Context, destination string, a agent, program string) error {

@@ -38,19 +38,20 @@ func TestAHostGetsTheAgentForItsSystemOnce(t *testing.T) {
 	testkit.LocalSSH(t, bin)
 	testkit.WriteProgram(t, bin+"/uname", "#!/bin/sh\necho Linux aarch64\n")
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	have, err := findAgents([]string{file})
+	copies := 0
+	l := &Launcher{Root: t.TempDir(), Say: func(string, string, ...any) { copies++ }}
+	defer l.Close()
+	have, err := l.findAgents(t.Context(), []string{file})
 	if err != nil {
 		t.Fatal(err)
 	}
-	copies := 0
-	l := &Launcher{Root: t.TempDir(), Say: func(string, string, ...any) { copies++ }}
-	var program string
+	p := Peer{Host: Host{Destination: "pi"}}
 	for range 2 {
-		if program, err = l.install(t.Context(), &Run{}, Host{Destination: "pi"}, have); err != nil {
+		if err := l.install(t.Context(), &Run{}, &p, have); err != nil {
 			t.Fatal(err)
 		}
 	}
-	program = filepath.Join(bin, "homes/pi", program)
+	program := filepath.Join(bin, "homes/pi", p.Program)
 	want, _ := os.ReadFile(file)
 	if got, err := os.ReadFile(program); err != nil || !bytes.Equal(got, want) || copies != 1 {
 		t.Errorf("%d copies have left %d of %d bytes: %v", copies, len(got), len(want), err)
@@ -58,6 +59,7 @@ func TestAHostGetsTheAgentForItsSystemOnce(t *testing.T) {
 
 	testkit.WriteProgram(t, program, `#!/bin/sh
 printf '\nstarling host 1\n'
+read -r request; echo '{"error": "multiplex before open"}'
 while read -r request; do echo '{"body": {"version": "9.9.9"}}'; done
 `)
 	peers, _ := AddPeers(nil, []Host{{Destination: "pi"}})

@@ -18,7 +18,7 @@ func localise(ctx context.Context, s Settings) Settings {
 		}
 	}
 	venv, _ := host.Absolute(s.Defaults.Venv) // Stat fails if that does
-	if _, err := os.Stat(venv); err == nil || !slices.ContainsFunc(s.Peers, func(p Peer) bool { return !p.local() }) {
+	if _, err := os.Stat(venv); err == nil || !s.hasRemote() {
 		return s
 	}
 	for i, p := range s.Peers {

@@ -3,6 +3,7 @@ package launcher
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -23,6 +24,13 @@ func (l *Launcher) openLog(peer string) *log {
 		g.next.Output = info.Size()
 	}
 	return g
+}
+
+// align moves the copy aside if the host has lost its output. The offsets would otherwise skip the new output.
+func (g *log) align(status host.Status) {
+	if status.Next.Output < g.next.Output {
+		_ = os.Rename(g.path, fmt.Sprintf("%s.%d", g.path, time.Now().Unix())) // the run does not depend on it
+	}
 }
 
 // poll returns the peer's status and stores its new output. It writes at the offset that the host has, so that

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/internal/disk"
 )
 
 // outputKind returns the host.Format.Kind that the name of an output implies.
@@ -130,13 +129,14 @@ func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err e
 		r.Written, r.Final, r.Peers = stored.Written, stored.Final, stored.Peers
 		r.Produced = stored.Produced
 		r.Returned = stored.Returned
+		r.WrittenStep = stored.WrittenStep
 	}
 	return unlock, nil
 }
 
 func (l *Launcher) storeModel(output string, d host.Delivery, content io.Reader) error {
 	if d.Kind != "/" && len(d.Files) == 1 && (d.Kind == ".npz" || d.Kind == ".safetensors") {
-		return store(l.resolve(output), d.Files[0].Size, content)
+		return host.StoreFile(l.resolve(output), d.Files[0].Size, content)
 	}
 	if d.Kind != "/" {
 		return fmt.Errorf("the host has sent %d files of kind %q", len(d.Files), d.Kind)
@@ -148,7 +148,7 @@ func (l *Launcher) storeModel(output string, d host.Delivery, content io.Reader)
 	if err := l.CheckOutput(l.resolve(output), names); err != nil {
 		return err
 	}
-	return storeAll(l.resolve(output), d, content)
+	return d.Store(l.resolve(output), content)
 }
 
 // Collect copies a file or folder that a peer's script has written into the launcher's folder, and returns its path.
@@ -157,30 +157,7 @@ func (l *Launcher) Collect(ctx context.Context, r *Run, views []View, path strin
 	dir := filepath.Join(StateDir, "files", from.Name)
 	return filepath.Join(dir, path), l.with(ctx, r, from, func(s *session) error {
 		return s.Collect(path, func(d host.Delivery, content io.Reader) error {
-			return storeAll(l.resolve(dir), d, content)
+			return d.Store(l.resolve(dir), content)
 		})
-	})
-}
-
-func storeAll(dir string, d host.Delivery, content io.Reader) error {
-	for _, f := range d.Files {
-		name := filepath.Join(dir, f.Path)
-		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			return err
-		}
-		if err := store(name, f.Size, content); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func store(name string, size int64, content io.Reader) error {
-	return disk.Replace(name, func(file *os.File) error {
-		_, err := io.CopyN(file, content, size)
-		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%w: %w", host.ErrConnection, err)
-		}
-		return errors.Join(err, disk.Sync(file))
 	})
 }

@@ -41,8 +41,8 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 	switch {
 	case intent == Fresh, intent == Auto && last.Ended && (!samePeers || !sameCommand):
 		return r, r.checkSettings()
-	case len(missing) == len(last.Peers):
-		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: name one of them too; %s",
+	case intent == Auto && len(missing) == len(last.Peers):
+		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: --resume moves it to these; %s",
 			last.Name, last.Peers[0].Name, fresh)
 	case intent == Auto && !sameCommand:
 		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+
@@ -51,10 +51,14 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 	r.Name, r.Key, r.Written, r.Compress = last.Name, last.Key, last.Written, last.Compress
 	r.Shares = last.Shares
 	r.Began = last.Began
+	r.WrittenStep = last.WrittenStep
 	r.Returned = last.Returned
 	for i, p := range r.Peers {
 		if at := last.find(p); at >= 0 {
-			r.Peers[i].Program, r.Peers[i].Endpoint = last.Peers[at].Program, last.Peers[at].Endpoint
+			r.Peers[i] = last.Peers[at]
+			r.Peers[i].Host = p.Host
+			r.Peers[i].Index = p.Index
+			r.Peers[i].Added = p.Added
 		}
 	}
 	if samePeers {

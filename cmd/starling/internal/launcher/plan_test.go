@@ -31,7 +31,7 @@ func TestWhichStartResumes(t *testing.T) {
 		{before: "a +b", now: "a c", want: "resumes on a c"},
 		{before: "a +b", now: "a", intent: Fresh, want: "begins on a"},
 		{before: "a", now: "b", want: "has its model on other peers"},
-		{before: "a", now: "b", ended: true, intent: Resume, want: "has its model on other peers"},
+		{before: "a", now: "b", ended: true, intent: Resume, want: "resumes on b"},
 		{before: "a", now: "a", command: "new", want: "has another command (python3 '')"},
 		{before: "a", now: "a", command: "new", intent: Resume, want: "resumes on a"},
 		{before: "a", now: "a", command: "new", ended: true, want: "begins on a"},

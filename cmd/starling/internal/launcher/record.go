@@ -15,7 +15,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
@@ -37,6 +40,12 @@ type Launcher struct {
 	Say func(label, format string, args ...any)
 	// CheckOutput may refuse to write the named files of a model into a folder.
 	CheckOutput func(dir string, names []string) error
+	// Prompt calls login, which uses the terminal, when nothing else does. It is nil if the user cannot answer.
+	Prompt func(destination string, login func())
+
+	slots      sync.Map    // of *slot, by destination and program
+	unattended atomic.Bool // a prompt would hold up the display of a run
+	troubles   troubleList
 }
 
 // Settings are what the user asks for.
@@ -50,6 +59,8 @@ type Settings struct {
 	MaxSize   int64    `json:"max_size"`         // of the project folder
 	NoBoot    bool     `json:"no_boot,omitempty"`
 	NoAttach  bool     `json:"no_attach,omitempty"`
+	Install   bool     `json:"install,omitempty"`
+	NoBackup  bool     `json:"no_backup,omitempty"`
 	MaxReturn int64    `json:"max_return,omitempty"` // of a file that comes back by itself
 	Defaults  Host     `json:"defaults,omitzero"`    // the options from flags, which added hosts get too
 	Peers     []Peer   `json:"peers"`
@@ -74,6 +85,9 @@ type Run struct {
 	// Written has the stamp of each file that the run has exported. The run may replace a file that still has it.
 	Written map[string]string `json:"exported,omitempty"`
 
+	// WrittenStep is how far the run's model was trained when it was last exported.
+	WrittenStep uint64 `json:"exported_step,omitempty"`
+
 	// Began is zero for a run of a release whose peers have no speaker, and whose files do not come back.
 	Began time.Time `json:"began,omitzero"`
 	// Produced has the stamps of the files that have come back from the project's runs, and of earlier runs' exports.
@@ -93,21 +107,43 @@ type Peer struct {
 
 	Program  string        `json:"program,omitempty"` // the agent's path on a host that ssh reaches
 	Endpoint host.Endpoint `json:"endpoint,omitzero"`
+	Tunnels  []Tunnel      `json:"tunnels,omitempty"` // that it dials
+	GPU      string        `json:"gpu,omitempty"`     // the only one that it sees
+	Volume   string        `json:"volume,omitempty"`  // replaces the default of Dir on a host whose home does not last
 }
 
 // place returns where a peer lives. Its folder has its name, so hosts may share a file system.
 func (r *Run) place(p Peer) host.Place {
-	project := r.Project
+	parent := path.Join(cmp.Or(p.Volume, p.dir()), r.Project)
 	if p.local() && p.Dir == "" {
-		project = "peers"
+		parent = path.Join(p.dir(), "peers")
 	}
-	return host.Place{Dir: path.Join(p.dir(), project, p.Name), Run: r.Name, Folder: p.Folder, Venv: p.Venv}
+	place := host.Place{Dir: path.Join(parent, p.Name), Run: r.Name, Folder: p.Folder, Venv: p.Venv, Login: !p.local()}
+	if r.installs(p) && p.Venv == "" {
+		place.Venv = path.Join(parent, ".venv")
+	}
+	if first := slices.IndexFunc(r.Peers, p.isBeside); first >= 0 && r.Peers[first].Name != p.Name {
+		place.Sibling = path.Join(parent, r.Peers[first].Name)
+	}
+	return place
+}
+
+// installs reports whether the launcher installs a peer's packages. Beside other hosts, this machine keeps the user's.
+func (r *Run) installs(p Peer) bool { return r.Install && (!p.local() || !r.hasRemote()) }
+
+func (s Settings) hasRemote() bool {
+	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return !p.local() })
+}
+
+// isBeside reports whether two peers have their folders in the same one.
+func (p Peer) isBeside(other Peer) bool {
+	return p.Destination == other.Destination && p.Dir == other.Dir
 }
 
 // find returns the index of the peer that has the same folder as p, or -1.
 func (r *Run) find(p Peer) int {
 	for i, own := range r.Peers {
-		if own.Name == p.Name && own.Destination == p.Destination && own.Dir == p.Dir {
+		if own.Name == p.Name && own.isBeside(p) {
 			return i
 		}
 	}

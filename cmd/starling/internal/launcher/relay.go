@@ -1,49 +1,21 @@
 package launcher
 
-// This file selects the lines of the peers' output that the launcher prints.
+// This file selects what the launcher prints of a peer's output and notices.
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/notice"
 )
-
-// labelWidth is the width of the label with which an agent begins a line, with the spaces after it.
-const labelWidth = 11
 
 // keptLines is the length of View.LastLines.
 const keptLines = 4
 
-var (
-	// restartLine matches the line with which an agent starts a failed script again.
-	restartLine = regexp.MustCompile(`^trainer    (.*; it starts again in \S+)$`)
-	// troubleLines match the lines that report a problem. The group of each is the text without its label.
-	troubleLines = []*regexp.Regexp{
-		restartLine,
-		regexp.MustCompile(`^(?:warning   |storage   |memory    ) (.*)`),
-		regexp.MustCompile(`^(?:step \d+|\w+) +(.* \(W\d{3}\))$`),
-		regexp.MustCompile(`^((?:checkpoint failed:|checkpoint none at|events +are lost:) .*)`),
-		regexp.MustCompile(`^(step \d+: .*rolling back.*)`),
-		regexp.MustCompile(`(this loop took no training step .*)`), // from the Python package
-	}
-	// detail matches what varies between two reports of one problem: figures, paths, and what follows the statement.
-	detail = regexp.MustCompile(` \d\S*[^\s;]| \d| /\S*|;.*| \(.*`)
-)
-
-// trouble returns the problem that a line reports, or "".
-func trouble(line string) string {
-	for _, pattern := range troubleLines {
-		if match := pattern.FindStringSubmatch(line); match != nil {
-			return match[1]
-		}
-	}
-	return ""
-}
-
-// print shows the output of the first running peer, and the problems of every peer.
+// print shows the output of the first running peer, and the trouble of every peer.
 func (w *watcher) print(status host.Status) {
+	name := w.view.Peer.Name
 	shown := w.view == w.views[max(0, slices.IndexFunc(w.views, func(v *View) bool {
 		return !v.Seen || v.Phase == host.Running || v.Phase == host.Finished
 	}))]
@@ -52,60 +24,29 @@ func (w *watcher) print(status host.Status) {
 			w.view.LastLines = slices.Concat(last[max(len(last)+1-keptLines, 0):], []string{line})
 		}
 		if shown && status.Phase != host.Failed {
-			w.Say(w.view.Peer.Name, "| %s", line)
+			w.Say(name, "| %s", line)
 		}
 	}
-	for _, line := range w.output.add(status.Output) {
-		switch line[:min(len(line), labelWidth)] {
-		case "result     ":
-			w.view.summary = []string{line}
-		case "samples    ", "held back  ":
-			w.view.summary = append(w.view.summary, line)
-		case "speaker    ":
-			w.sayLabelled(line)
-		case "batches    ", "limit      ", "decision   ":
-			if shown {
-				w.sayLabelled(line)
-			}
+	for _, n := range status.Notices {
+		switch {
+		case n.Kind == notice.Summary:
+			w.view.summary = append(w.view.summary, n)
+		case n.Kind == notice.Takeover, n.Kind == notice.News && shown:
+			w.Say(n.Label, "%s", n.Text)
+		case n.Kind != notice.News:
+			w.report(name, n)
 		}
-		w.printTrouble(line)
 	}
-	// A peer whose disk is full cannot write its output.
-	if status.State != nil {
-		w.warn(w.view.Peer.Name, trouble(status.State.Warning))
+	if status.Phase == host.Failed {
+		w.report(name, notice.Notice{Kind: notice.Warning, Text: "it has failed", Cause: notice.CauseIn(status.Error)})
 	}
 	if status.DiskFull {
-		w.warn(w.view.Peer.Name, "its disk is full, so it cannot save checkpoints or output: "+host.DiskAdvice)
+		w.report(name, notice.Notice{
+			Kind: notice.Storage, Text: "its disk is full, so it cannot save checkpoints or output: " + host.DiskAdvice,
+		})
 	}
-}
-
-// sayLabelled prints a line of an agent under its own label.
-func (f *follower) sayLabelled(line string) {
-	f.Say(strings.TrimSpace(line[:labelWidth]), "%s", line[labelWidth:])
-}
-
-// printTrouble prints a line of the peer's output if it reports a new problem, or continues such a report.
-func (w *watcher) printTrouble(line string) {
-	if restartLine.MatchString(line) {
-		w.view.restarts++
+	// Neither a peer with a full disk nor an agent of an earlier release writes notices.
+	if s := status.State; s != nil && s.Warning != "" && (status.DiskFull || status.Next.Notices == 0) {
+		w.report(name, notice.Notice{Kind: notice.Warning, Text: s.Warning})
 	}
-	switch {
-	case w.inWarning && strings.HasPrefix(line, strings.Repeat(" ", labelWidth)):
-		w.Say("", "%s", strings.TrimSpace(line))
-	case strings.HasPrefix(line, "warning "): // these tend to be about the run, and all peers print them
-		w.inWarning = w.warn("", trouble(line))
-	default:
-		w.inWarning = w.warn(w.view.Peer.Name, trouble(line))
-	}
-}
-
-// warn prints a problem, unless it is empty or was printed for the same subject. It reports whether it has printed.
-func (w *watcher) warn(subject, text string) bool {
-	key := subject + ": " + detail.ReplaceAllString(text, "")
-	if text == "" || w.warnings[key] {
-		return false
-	}
-	w.warnings[key] = true
-	w.Say("warning", "%s: %s", w.view.Peer.Name, text)
-	return true
 }

@@ -5,59 +5,77 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"sync"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 )
 
-// serveScript reads the path of the agent and runs its command host.
-const serveScript = `cd; IFS= read -r agent; exec "$agent" host`
-
-// A session is a connection to the folder of one peer.
+// A session is a stream to the folder of one peer.
 type session struct {
 	*host.Client
 	machine host.Machine
-	close   func() // ends the process and waits for it; may be called again
+	close   func() // may be called again
 	explain func(cause error) error
 }
 
-// connect starts host.Serve for a peer. The session ends with ctx.
+// connect opens a session for a peer. The session ends with ctx.
 func (l *Launcher) connect(ctx context.Context, r *Run, p Peer) (*session, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	cmd, first := r.ssh(ctx, p.Destination, serveScript), p.Program+"\n"
-	if p.local() {
-		program, _ := os.Executable()                   // Start reports an empty path
-		cmd = exec.CommandContext(ctx, program, "host") //nolint:gosec // this program
-		cmd.Dir, first = l.Root, ""
-		prepare(cmd)
-	}
-	s := &session{explain: func(cause error) error { return r.explain(cmd, p.Destination, cause) }}
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		cancel()
-		return nil, s.explain(err)
-	}
-	s.close = sync.OnceFunc(func() {
-		_ = in.Close()
-		defer time.AfterFunc(time.Second, cancel).Stop()
-		_ = cmd.Wait() // a call has reported any failure
-		cancel()
-	})
-	defer time.AfterFunc(answerTimeout, cancel).Stop()
-	_, _ = io.WriteString(in, first) // the client reports a closed connection
-	var err error
-	if s.Client, err = host.NewClient(out, in); err == nil {
-		s.machine, err = s.Open(r.place(p))
-	}
+	c, err := l.connection(ctx, r, p)
 	if err != nil {
+		return nil, err
+	}
+	s := &session{Client: c.single, close: func() {}, explain: func(cause error) error {
+		if c.mux != nil && !c.mux.IsClosed() {
+			return cause
+		}
+		c.close()
+		return r.explain(c.cmd, p.Destination, cause)
+	}}
+	if err = s.open(ctx, c, r.place(p)); err != nil {
 		s.close()
 		return nil, s.cause(err)
 	}
 	return s, nil
+}
+
+func (s *session) open(ctx context.Context, c *connection, place host.Place) (err error) {
+	end := c.close
+	var stream io.ReadWriter
+	if c.mux != nil {
+		opened, err := c.mux.OpenStream(ctx)
+		if err != nil {
+			return fmt.Errorf("%w: %w", host.ErrConnection, err)
+		}
+		stream = opened
+		end = func() { _ = opened.Reset() }
+	}
+	unwatch := context.AfterFunc(ctx, end)
+	s.close = func() {
+		unwatch()
+		end()
+	}
+	defer time.AfterFunc(answerTimeout, end).Stop()
+	if stream != nil {
+		if s.Client, err = host.NewClient(stream, stream); err != nil {
+			return err
+		}
+	}
+	s.machine, err = s.Open(place)
+	return err
+}
+
+// join opens a session, and returns it as a connection once f has joined it to one on the host.
+func (l *Launcher) join(ctx context.Context, r *Run, p Peer, f func(*session) error) (*host.Conn, error) {
+	s, err := l.connect(ctx, r, p)
+	if err != nil {
+		return nil, err
+	}
+	if err := f(s); err != nil {
+		s.close()
+		return nil, err
+	}
+	return s.Conn(s.close), nil
 }
 
 // cause replaces the error of a broken connection with what ssh has said about it.

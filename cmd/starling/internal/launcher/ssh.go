@@ -5,19 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/subprocess"
 )
 
-// sshOptions override the user's configuration where it could make ssh prompt, hang, or run another command.
+// sshOptions override the user's configuration where it could make ssh hang or run another command.
 var sshOptions = []string{
-	"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5",
-	"-o", "ServerAliveCountMax=3", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none",
+	"-T", "-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3",
+	"-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none",
 }
 
 // answerTimeout bounds the time until a host's first answer. ConnectTimeout does not cover a proxy or a login script.
@@ -26,15 +28,21 @@ const answerTimeout = time.Minute
 // ssh returns the command that runs a script of sh on a host. The script is a constant without single quotes, so that
 // any login shell passes it on unchanged, and it reads its values from standard input.
 func (r *Run) ssh(ctx context.Context, destination, script string) *exec.Cmd {
-	return r.sshCommand(ctx, "--", destination, "exec sh -c '"+script+"'")
+	config := r.SSHConfig
+	if disk.Exists(r.sharedMark(destination)) || r.sshSettings(ctx, destination)["proxyjump"] != "" {
+		if wrapped, err := r.wrapConfig(batchOptions); err == nil { // only a login that prompts depends on it
+			config = wrapped
+		}
+	}
+	return sshCommand(ctx, config, "--", sshForm(destination), "exec sh -c '"+script+"'")
 }
 
-func (r *Run) sshCommand(ctx context.Context, args ...string) *exec.Cmd {
-	var all []string
-	if r.SSHConfig != "" {
-		all = []string{"-F", r.SSHConfig}
+func sshCommand(ctx context.Context, config string, args ...string) *exec.Cmd {
+	all := []string{"-o", "BatchMode=yes", "-o", "ConnectTimeout=10"}
+	if config != "" {
+		all = append(all, "-F", config)
 	}
-	cmd := exec.CommandContext(ctx, "ssh", append(append(all, sshOptions...), args...)...) //nolint:gosec // see ssh
+	cmd := exec.CommandContext(ctx, "ssh", slices.Concat(all, sshOptions, args)...) //nolint:gosec // see ssh
 	prepare(cmd)
 	return cmd
 }
@@ -74,14 +82,20 @@ var failures = []struct{ text, problem, next string }{
 		"IDENTIFICATION HAS CHANGED", "its host key has changed, so another machine may be answering",
 		"ask its owner for the new fingerprint; SSH shows how to remove the old key",
 	},
-	{"Host key verification failed", "its host key is not known", "run SSH once, and check the fingerprint"},
-	{"Permission denied (", "it refuses the login", "set up a key with ssh-copy-id, so that SSH asks for no password"},
+	{unknownKey, "its host key is not known", "run SSH once, and check the fingerprint"},
+	{
+		refusedLogin, "it refuses the login",
+		"check that SSH works; if that asks for a password or a code, run this command in a terminal",
+	},
 	{"No space left", "its disk is full", host.DiskAdvice},
 	{"quota exceeded", "its disk is full", host.DiskAdvice},
 	{"GLIBC_", "its C library is too old for this agent", "install the wheel, whose agent is static"},
 	{"Permission denied", "the agent cannot be written or run there", "choose another folder with --dir"},
 	{"Read-only file system", "the agent cannot be written there", "choose another folder with --dir"},
 }
+
+// A prompt may avoid these two failures.
+const unknownKey, refusedLogin = "Host key verification failed", "Permission denied ("
 
 // sshFailed is the exit code of ssh for a failure of its own.
 const sshFailed = 255
@@ -105,11 +119,16 @@ func (r *Run) explain(cmd *exec.Cmd, destination string, cause error) error {
 	if strings.HasPrefix(destination, "-") {
 		login += "-- "
 	}
-	login += hint.Quote(destination)
+	login += hint.Quote(sshForm(destination))
 	for _, f := range failures {
-		if strings.Contains(stderr, f.text) {
-			return fmt.Errorf("%s (%w): %s", f.problem, cause, strings.Replace(f.next, "SSH", login, 1))
+		if !strings.Contains(stderr, f.text) {
+			continue
 		}
+		err := fmt.Errorf("%s (%w): %s", f.problem, cause, strings.Replace(f.next, "SSH", login, 1))
+		if f.text == unknownKey || f.text == refusedLogin {
+			return needsUserError{err}
+		}
+		return err
 	}
 	if code := cmd.ProcessState.ExitCode(); code > 0 && code != sshFailed {
 		return fmt.Errorf("a command has failed there (%w): check that %s gives a shell on Linux or macOS", cause, login)
@@ -119,15 +138,20 @@ func (r *Run) explain(cmd *exec.Cmd, destination string, cause error) error {
 
 // hostName returns the name or address that ssh connects to for a destination, or "" if it uses a proxy.
 func (r *Run) hostName(ctx context.Context, destination string) string {
-	out, _ := r.sshCommand(ctx, "-G", "--", destination).Output() // the host has other addresses
-	name := ""
-	for line := range strings.Lines(string(out)) {
-		switch key, value, _ := strings.Cut(strings.TrimSpace(line), " "); key {
-		case "hostname":
-			name = value
-		case "proxycommand", "proxyjump":
-			return ""
-		}
+	settings := r.sshSettings(ctx, destination)
+	if settings["proxycommand"]+settings["proxyjump"] != "" {
+		return ""
 	}
-	return name
+	return settings["hostname"]
+}
+
+// sshSettings returns the user's configuration for a destination.
+func (r *Run) sshSettings(ctx context.Context, destination string) map[string]string {
+	out, _ := sshCommand(ctx, r.SSHConfig, "-G", "--", sshForm(destination)).Output() // the login reports a mistake
+	settings := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		settings[key] = value
+	}
+	return settings
 }

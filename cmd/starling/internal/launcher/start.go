@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,6 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // lockPatience is how long a command waits for another one to release the record.
@@ -31,13 +31,21 @@ func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) 
 	if err != nil && !first {
 		return nil, err
 	}
-	r, err := l.plan(last, localise(ctx, settings), intent)
-	if err != nil {
+	s := &startup{Launcher: l, last: last}
+	if s.agents, err = l.findAgents(ctx, settings.Agents); err != nil {
 		return nil, err
 	}
-	s := &startup{Launcher: l, run: r, last: last}
+	settings = localise(ctx, settings)
+	if settings.Peers, err = s.countGPUs(ctx, settings); err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	if s.run, err = l.plan(last, settings, intent); err != nil {
+		return nil, err
+	}
 	defer s.close()
-	for _, step := range []func(context.Context) error{s.selectFiles, s.connect, s.retire, s.check, s.link, s.start} {
+	for _, step := range []func(context.Context) error{
+		s.selectFiles, s.connect, s.retire, s.check, s.restore, s.link, s.start,
+	} {
 		if err := step(ctx); err != nil {
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
@@ -45,13 +53,16 @@ func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) 
 			return nil, err
 		}
 	}
-	return r, nil
+	return s.run, nil
 }
 
 // A startup holds the state of Start.
 type startup struct {
 	*Launcher
 	run, last *Run // last is nil for the first run in a folder
+	agents    agents
+	renamed   []string // the peers of the last run whose folders others have adopted
+	retired   []View   // the other peers that the run has had
 	files     *project.List
 	all       []*member
 	idle      []*member // those to start
@@ -63,6 +74,7 @@ type member struct {
 	*session // nil if its host does not answer
 	status   host.Status
 	err      error
+	moved    bool // it has adopted the folder of a peer of the last start
 }
 
 func (s *startup) resumes() bool { return s.last != nil && s.last.Name == s.run.Name }
@@ -106,71 +118,20 @@ func (s *startup) selectFiles(ctx context.Context) (err error) {
 
 // retire stops the peers of the last run that are not part of this one.
 func (s *startup) retire(ctx context.Context) error {
-	if s.last == nil || s.last.Ended {
+	if s.last == nil || s.last.Ended && !s.resumes() {
 		return nil
 	}
-	gone := slices.DeleteFunc(slices.Clone(s.last.Peers), func(p Peer) bool { return s.resumes() && s.run.find(p) >= 0 })
-	if len(gone) > 0 && !s.last.Stopped {
+	gone := slices.DeleteFunc(slices.Clone(s.last.Peers), func(p Peer) bool {
+		return s.resumes() && s.run.find(p) >= 0 || slices.Contains(s.renamed, p.Name)
+	})
+	if len(gone) > 0 && !s.last.Stopped && !s.last.Ended {
 		s.Say("stopping", "%s of run %s", abridge(names(gone)), s.last.Name)
 	}
-	if err := s.stopPeers(ctx, s.last, gone); err != nil && ctx.Err() == nil {
+	var err error
+	if s.retired, err = s.stopPeers(ctx, s.last, gone); err != nil && ctx.Err() == nil {
 		s.Say("warning", "a peer of run %s could not be stopped: %v", s.last.Name, err)
 	}
 	return ctx.Err()
-}
-
-func (s *startup) script(m *member) host.Script {
-	script := host.Script{Command: s.run.Command, Env: s.run.Env, Slow: m.Slow, Index: m.Index, Attach: !s.run.NoAttach}
-	for _, p := range s.run.Peers {
-		if p.Destination == m.Destination {
-			script.Of++
-		}
-	}
-	return script
-}
-
-// noticeableCopy is the size from which a copy may take long enough that the user wonders which host is slow.
-const noticeableCopy = 10e6
-
-// check copies the project to the peers, and checks that they can run the script.
-func (s *startup) check(context.Context) error {
-	if s.files != nil && len(s.idle) > 0 {
-		text := fmt.Sprintf("%d files, %s", s.files.Count(), checkpoint.Size(s.files.Bytes))
-		if s.files.Count() == 1 {
-			text = strings.Replace(text, "files", "file", 1)
-		}
-		if ignored := s.files.Ignored; len(ignored) > 0 {
-			text += "; ignore files leave out " + abridge(ignored)
-		}
-		s.Say("project", "%s", text)
-	}
-	reports := make([]host.Report, len(s.idle))
-	err := s.eachIdle(func(m *member) (err error) {
-		if m.Folder == "" {
-			sent, err := m.Copy(s.Root, s.files.Files)
-			if err != nil {
-				return err
-			}
-			if sent >= noticeableCopy {
-				s.Say("copied", "%s to %s", checkpoint.Size(sent), m.Name)
-			}
-		}
-		reports[slices.Index(s.idle, m)], err = m.Check(s.script(m))
-		return err
-	})
-	said := map[string]bool{}
-	for i, report := range reports {
-		if len(report.Found) > 0 {
-			s.Say("checked", "%s: %s", s.idle[i].Name, strings.Join(report.Found, ", "))
-		}
-		for _, note := range report.Notes {
-			if !said[note] {
-				said[note] = true
-				s.Say("warning", "%s: %s", s.idle[i].Name, note)
-			}
-		}
-	}
-	return err
 }
 
 // abridge lists the first few of some names.
@@ -192,8 +153,12 @@ func (s *startup) start(ctx context.Context) error {
 	if err := s.save(s.run); err != nil {
 		return err
 	}
+	if s.last != nil && s.last.Ended && !s.resumes() {
+		_ = os.RemoveAll(s.path(backupDir, s.last.Project, backup.Name, s.last.Name)) // it only takes space
+	}
 	here := host.ThisMachine()
 	err := s.eachIdle(func(m *member) error {
+		s.openLog(m.Name).align(m.status)
 		started, err := m.Start(host.Job{
 			Script: s.script(m), Config: s.run.config(*m.Peer), Set: s.run.Set, RunKey: s.run.Key,
 			AtBoot: !s.run.NoBoot && m.machine != here, Alone: len(s.all) == 1,
@@ -205,7 +170,7 @@ func (s *startup) start(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		_ = s.stopPeers(context.WithoutCancel(ctx), s.run, s.idlePeers()) // err names the hosts that fail
+		_, _ = s.stopPeers(context.WithoutCancel(ctx), s.run, s.idlePeers()) // err names the hosts that fail
 		s.run.Ended = !s.resumes()
 		s.run.Stopped = len(s.idle) == len(s.all) // or the next start would fetch what they had finished before
 		return errors.Join(err, s.save(s.run))

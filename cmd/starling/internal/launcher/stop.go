@@ -3,7 +3,7 @@ package launcher
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
@@ -18,26 +18,23 @@ func (l *Launcher) Stop(ctx context.Context, r *Run) error {
 	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
 		r.Peers = stored.Peers // another command may have added some
 	}
-	var trained atomic.Bool
-	err := each(r.Peers, func(p Peer) error {
-		status, err := l.stopPeer(ctx, r, p)
-		if status.Saved.Steps > 0 {
-			trained.Store(true)
-		}
-		return err
-	})
+	views, err := l.stopPeers(ctx, r, r.Peers)
+	l.BackUp(ctx, r, views)
 	if err != nil {
 		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
 	}
-	if trained.Load() {
+	if furthest(append(views, l.backupView(ctx, r))).Saved.Steps > 0 {
 		return nil
 	}
 	return l.update(r, func(r *Run) { r.Ended = true })
 }
 
-func (l *Launcher) stopPeers(ctx context.Context, r *Run, peers []Peer) error {
-	return each(peers, func(p Peer) error {
-		_, err := l.stopPeer(ctx, r, p)
+// stopPeers returns the last states of the peers.
+func (l *Launcher) stopPeers(ctx context.Context, r *Run, peers []Peer) ([]View, error) {
+	views := make([]View, len(peers))
+	return views, each(peers, func(p Peer) error {
+		status, err := l.stopPeer(ctx, r, p)
+		views[slices.Index(names(peers), p.Name)] = View{Peer: p, Status: status}
 		return err
 	})
 }

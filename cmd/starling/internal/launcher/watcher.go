@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/notice"
 )
 
 // A watcher polls one peer.
 type watcher struct {
 	*follower
-	view            *View
-	log             *log
-	output, printed lines
-	inWarning       bool
-	asked           time.Time
+	view    *View
+	log     *log
+	printed lines
+	asked   time.Time
 }
 
 func (f *follower) watch(ctx context.Context, r *Run, v *View) {
@@ -32,13 +32,22 @@ func (f *follower) watch(ctx context.Context, r *Run, v *View) {
 			return
 		}
 		f.mu.Lock()
-		*v = View{Peer: peer, Seen: true, Err: err, asked: time.Now(), total: v.total, restarts: v.restarts}
-		f.mu.Unlock()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
+		if v.Err == nil { // the terminal shows it as the peer's state
+			f.troubles.add(peer.Name, notice.Notice{Kind: notice.Warning, Text: err.Error()})
 		}
+		*v = View{Peer: peer, Seen: true, Err: err, asked: time.Now(), total: v.total}
+		f.mu.Unlock()
+		sleep(ctx, pause)
 	}
+}
+
+// sleep reports whether the time has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
 }
 
 func (w *watcher) poll(ctx context.Context, s *session) error {

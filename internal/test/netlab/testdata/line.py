@@ -1,4 +1,4 @@
-"""Fits a linear model. The second half of the run is slow until the file in GATE exists."""
+"""Fits a linear model. After its first steps the run is slow until the file in GATE exists."""
 
 import os
 import time
@@ -9,11 +9,11 @@ import starling
 model = {"w": np.zeros(8, np.float32)}
 random = np.random.default_rng()
 with starling.session(model) as mesh:
-    for step in starling.steps(2000):
+    for step in starling.steps(1200):
         x = random.normal(size=(8, 8))
         error = x @ (model["w"] - np.arange(8))
-        model["w"] -= 0.004 * (x.T @ error / 8).astype(np.float32)
+        model["w"] -= 0.008 * (x.T @ error / 8).astype(np.float32)
         mesh.step(float(error @ error / 8))
-        if step >= 1000 and not os.path.exists(os.environ["GATE"]):
+        if step >= 100 and not os.path.exists(os.environ["GATE"]):
             print("held at step", step)
             time.sleep(0.3)

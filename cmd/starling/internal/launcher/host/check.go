@@ -1,32 +1,19 @@
 package host
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	_ "embed" // the check in Python
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/subprocess"
 )
-
-//go:embed check.py
-var checkSource string
-
-// runStdin runs the check without the working directory in sys.path, where a file could hide a module that it needs.
-const runStdin = "import sys; sys.path = [p for p in sys.path if p]; exec(sys.stdin.read())"
-
-// checkTimeout allows for an interpreter on a slow network file system.
-const checkTimeout = 2 * time.Minute
 
 // A Report is the result of a check that has passed.
 type Report struct {
@@ -34,7 +21,10 @@ type Report struct {
 	Notes []string `json:"notes"` // what may still fail
 }
 
-const venvAdvice = "name an environment that has it with --venv"
+const (
+	venvAdvice    = "name an environment that has it with --venv"
+	installAdvice = "list the package in requirements.txt and add --install"
+)
 
 func (s *server) check(ctx context.Context, script Script) (Report, error) {
 	if len(script.Command) == 0 {
@@ -43,7 +33,7 @@ func (s *server) check(ctx context.Context, script Script) (Report, error) {
 	if info, err := os.Stat(s.workDir()); err != nil || !info.IsDir() {
 		return Report{}, fmt.Errorf("it has no folder %s: create it there, or correct --folder", s.workDir())
 	}
-	env, gpu, err := s.environment(ctx, script)
+	env, err := s.environment(script)
 	if err != nil {
 		return Report{}, err
 	}
@@ -53,14 +43,23 @@ func (s *server) check(ctx context.Context, script Script) (Report, error) {
 		return Report{}, noProgram(name, env)
 	}
 	report := Report{Notes: []string{hint.Quote(name) + " is not Python, so the script's packages were not checked"}}
-	if python, args := s.interpreter(env, program, script.Command[1:]); python != "" {
+	python, args := s.interpreter(env, program, script.Command[1:])
+	anyPython := cmp.Or(python, findPython(env))
+	notes := s.findRoots(ctx, env, anyPython)
+	if script.TryGPU {
+		notes = append(notes, s.tryGPU(ctx, env, anyPython)...)
+	}
+	if python != "" {
+		if env, err = s.environment(script); err != nil { // with the roots
+			return Report{}, err
+		}
 		if report, err = s.checkPython(ctx, env, python, args); err != nil {
 			return Report{}, err
 		}
 	}
-	report.Notes = append(report.Notes, s.brokenLinks()...)
-	if gpu != "" {
-		report.Found = append(report.Found, "GPU "+gpu)
+	report.Notes = slices.Concat(s.login(), notes, report.Notes, s.brokenLinks())
+	if script.GPU != "" {
+		report.Found = append(report.Found, "GPU "+script.GPU)
 	}
 	return report, nil
 }
@@ -73,10 +72,12 @@ func noProgram(name string, env environ.List) error {
 		return fmt.Errorf("%s: give the script a variable with --env", problem)
 	case strings.Contains(name, " "):
 		return fmt.Errorf("%s: write the command after -- without quotes around it", problem)
+	case strings.HasPrefix(name, "python"):
+		return fmt.Errorf("%s in the PATH %s: install it there, or %s", problem, env.Get("PATH"), venvAdvice)
 	case strings.HasSuffix(name, ".py"):
 		return fmt.Errorf("%s: begin the command with python3", problem)
 	}
-	return fmt.Errorf("%s in the PATH %s: install it there, or %s", problem, env.Get("PATH"), venvAdvice)
+	return fmt.Errorf("%s in the PATH %s: %s, or %s", problem, env.Get("PATH"), installAdvice, venvAdvice)
 }
 
 // interpreter returns the Python that a program is or names in its first line, and the arguments that may name the
@@ -109,29 +110,21 @@ func (s *server) interpreter(env environ.List, program string, args []string) (s
 }
 
 func (s *server) checkPython(ctx context.Context, env environ.List, python string, args []string) (Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
 	var result struct {
 		Report
 		Missing []string `json:"missing"`
 		Error   string   `json:"error"`
 	}
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, python, append([]string{"-c", runStdin}, args...)...) //nolint:gosec // user-given
-	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stderr = s.workDir(), env, strings.NewReader(checkSource), &stderr
-	out, err := cmd.Output()
-	if err == nil {
-		err = json.Unmarshal([]byte(subprocess.LastLines(string(out), 1)), &result)
-	}
+	err := s.askPython(ctx, env, checkSource, append([]string{python}, args...), &result)
 	switch {
 	case err != nil:
-		return Report{}, fmt.Errorf("%s does not work as Python 3.9 or later (%w: %s): install that there, or %s",
-			python, err, subprocess.LastLines(stderr.String(), 1), venvAdvice)
+		return Report{}, fmt.Errorf("%s does not work as Python 3.9 or later (%w): install that there, or %s",
+			python, err, venvAdvice)
 	case result.Error != "":
 		return Report{}, errors.New(result.Error)
 	case len(result.Missing) > 0:
-		return Report{}, fmt.Errorf("%s cannot import %s: install what is missing there, or %s",
-			python, strings.Join(result.Missing, ", "), venvAdvice)
+		return Report{}, fmt.Errorf("%s cannot import %s: %s, or %s",
+			python, strings.Join(result.Missing, ", "), installAdvice, venvAdvice)
 	}
 	return result.Report, nil
 }

@@ -11,12 +11,14 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/internal/environ"
 )
 
 // A Client calls Serve. It is not safe for concurrent use.
 type Client struct {
-	in  *bufio.Reader
-	out io.Writer
+	in       *bufio.Reader
+	out      io.Writer
+	progress func(line string) // of the current call, or nil
 }
 
 // ErrConnection is wrapped by the error of a call that the host has not answered.
@@ -53,6 +55,9 @@ func call[Reply any](c *Client, op string, request any) (reply Reply, err error)
 
 func await[Reply any](c *Client) (reply Reply, err error) {
 	m, err := receive(c.in)
+	for ; err == nil && m.Progress != "" && c.progress != nil; m, err = receive(c.in) {
+		c.progress(m.Progress)
+	}
 	if err != nil {
 		return reply, fmt.Errorf("%w: %w", ErrConnection, err)
 	}
@@ -117,14 +122,32 @@ func sendFile(w io.Writer, name string, size int64) error {
 	return err
 }
 
+// Install installs the project's requirements into Place.Venv, and passes on the installer's lines.
+func (c *Client) Install(s Script, progress func(line string)) error {
+	c.progress = progress
+	defer func() { c.progress = nil }()
+	return c.do(opInstall, s)
+}
+
+// GPUs returns the GPUs that a script may use.
+func (c *Client) GPUs(s Script) ([]environ.GPU, error) { return call[[]environ.GPU](c, opGPUs, s) }
+
 // Check checks that the host can run a script, without running it.
 func (c *Client) Check(s Script) (Report, error) { return call[Report](c, opCheck, s) }
 
 // Listen reserves the peer's port until Start, and answers the Dial of other hosts there.
 func (c *Client) Listen(r Reservation) (Endpoint, error) { return call[Endpoint](c, opListen, r) }
 
-// Dial returns the IDs of the endpoints that the host can connect to.
-func (c *Client) Dial(to []Endpoint) ([]string, error) { return call[[]string](c, opDial, to) }
+// Dial returns how the host reaches the endpoints, by their IDs.
+func (c *Client) Dial(to []Endpoint) (map[string]Reach, error) {
+	return call[map[string]Reach](c, opDial, to)
+}
+
+// Measure returns the result of the function Measure for the path from the host to an address.
+func (c *Client) Measure(addr string) (float64, error) { return call[float64](c, opMeasure, addr) }
+
+// ReserveTunnel returns a free port for the tunnel to a peer.
+func (c *Client) ReserveTunnel(to string) (int, error) { return call[int](c, opReserve, to) }
 
 // Start starts the peer's keeper.
 func (c *Client) Start(j Job) (Started, error) { return call[Started](c, opStart, j) }
@@ -170,5 +193,32 @@ func (c *Client) deliver(op string, request any, store Receiver) error {
 	return store(d, c.in)
 }
 
-// Tunnel connects the client's streams to the agent's HTTP server, and returns them. No call may follow.
-func (c *Client) Tunnel() (io.Reader, io.Writer, error) { return c.in, c.out, c.do(opTunnel, nil) }
+// Checkpoint passes the peer's newest checkpoint to store.
+func (c *Client) Checkpoint(store Receiver) error { return c.deliver(opCheckpoint, nil, store) }
+
+// Restore gives a checkpoint to a peer that is not running, and returns the one that the peer then has.
+func (c *Client) Restore(d Delivery, content io.Reader) (Saved, error) {
+	out := connectionWriter{c.out}
+	if err := send(out, message{Op: opRestore}, d); err != nil {
+		return Saved{}, err
+	}
+	if _, err := io.CopyN(out, content, d.Bytes()); err != nil {
+		return Saved{}, err
+	}
+	return await[Saved](c)
+}
+
+// Adopt gives the peer the folder of a former peer whose name is not taken. It returns that name, or "".
+func (c *Client) Adopt(taken []string) (string, error) { return call[string](c, opAdopt, taken) }
+
+// FreeMemory deletes a checkpoint that is in the host's memory.
+func (c *Client) FreeMemory() error { return c.do(opFree, nil) }
+
+// Tunnel joins Conn to the agent's HTTP server. No call may follow.
+func (c *Client) Tunnel() error { return c.do(opTunnel, nil) }
+
+// Connect joins Conn to a port of the host's loopback interface. No call may follow.
+func (c *Client) Connect(port int) error { return c.do(opConnect, port) }
+
+// Accept waits for one connection to such a port, and joins Conn to it. No call may follow.
+func (c *Client) Accept(port int) error { return c.do(opAccept, port) }

@@ -57,7 +57,37 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 			_ = root.Remove(f.Path) // a folder stays if the script has written to it
 		}
 	}
+	s.borrow()
 	return s.needed, writeJSON(s.place.listPath(), present)
+}
+
+// borrow moves the needed files that the sibling's copy has unchanged to s.borrowed.
+func (s *server) borrow() {
+	s.borrowed = nil
+	if s.place.Sibling == "" {
+		return
+	}
+	dir := filepath.Join(s.place.Sibling, copyDir)
+	s.needed = slices.DeleteFunc(s.needed, func(i int) bool {
+		if !filepath.IsLocal(s.files[i].Path) {
+			return false
+		}
+		theirs, err := describe(dir, filepath.Join(dir, s.files[i].Path))
+		has := err == nil && isCopyOf(theirs, s.files[i])
+		if has {
+			s.borrowed = append(s.borrowed, i)
+		}
+		return has
+	})
+}
+
+func (s *server) writeBorrowed(root *os.Root, f project.File) error {
+	file, err := os.Open(filepath.Join(s.place.Sibling, copyDir, f.Path))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return writeCopied(root, f, file)
 }
 
 // keeps reports whether the copy of an unchanged file may stay.
@@ -113,7 +143,7 @@ func (s *server) brokenLinks() (notes []string) {
 }
 
 // put writes the files of the last plan. After a failure it still reads all content, so that the client sees the reply.
-func (s *server) put() error {
+func (s *server) put(context.Context) error {
 	content := &io.LimitedReader{R: s.in}
 	for _, i := range s.needed {
 		content.N += s.files[i].Size
@@ -131,7 +161,8 @@ func (s *server) writeCopy(content io.Reader) error {
 	defer root.Close()
 	for i, f := range s.files {
 		_, needed := slices.BinarySearch(s.needed, i)
-		if needed || !f.Mode.IsRegular() {
+		_, borrowed := slices.BinarySearch(s.borrowed, i)
+		if needed || borrowed || !f.Mode.IsRegular() {
 			makeRoom(root, f)
 		}
 		switch {
@@ -140,6 +171,8 @@ func (s *server) writeCopy(content io.Reader) error {
 		case f.Link != "":
 			_ = root.Remove(f.Path) // Symlink reports what remains
 			err = root.Symlink(f.Link, f.Path)
+		case borrowed:
+			err = s.writeBorrowed(root, f)
 		case needed:
 			err = writeCopied(root, f, content)
 		}

@@ -14,28 +14,32 @@ import (
 // A Script is the command that a peer trains with.
 type Script struct {
 	Command []string `json:"command"`
-	Env     []string `json:"env,omitempty"`  // NAME=VALUE
-	Slow    float64  `json:"slow,omitempty"` // the factor on the duration of its steps
-	Index   int      `json:"index"`          // of this peer among the run's peers on its host
-	Of      int      `json:"of"`
-	Attach  bool     `json:"attach,omitempty"` // trainers attach by themselves
+	Env     []string `json:"env,omitempty"`     // NAME=VALUE
+	Slow    float64  `json:"slow,omitempty"`    // the factor on the duration of its steps
+	Of      int      `json:"of"`                // the number of the run's peers on its host
+	GPU     string   `json:"gpu,omitempty"`     // the only one that it sees
+	TryGPU  bool     `json:"try_gpu,omitempty"` // the check tries a GPU with PyTorch
+	Attach  bool     `json:"attach,omitempty"`  // trainers attach by themselves
 }
 
-// environment returns the inherited variables, followed by those for the script, and the GPU that it has assigned.
-func (s *server) environment(ctx context.Context, script Script) (env environ.List, gpu string, err error) {
-	env = environ.ForScript(s.workDir(), script.Env)
+// environment returns the inherited variables, followed by those for the script.
+func (s *server) environment(script Script) (environ.List, error) {
+	env := s.baseEnvironment(script)
 	if venv := s.place.Venv; venv != "" {
 		if _, err := os.Stat(filepath.Join(venv, "bin")); err != nil {
-			return nil, "", fmt.Errorf("%s is not a Python environment: create it there, or correct --venv", venv)
+			return nil, fmt.Errorf("%s is not a Python environment: add --install, or correct --venv", venv)
 		}
 		env.Prepend("PATH", filepath.Join(venv, "bin"))
 	}
+	for _, root := range s.roots {
+		env.Prepend("PYTHONPATH", root)
+	}
 	dir := filepath.Join(s.place.Dir, "python")
 	if err := s.create(dir); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if err := env.InstallPackage(dir, s.workDir()); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if script.Attach {
 		env.InstallStartup()
@@ -47,8 +51,25 @@ func (s *server) environment(ctx context.Context, script Script) (env environ.Li
 	if script.Slow > 1 {
 		env.Set(SlowVariable, strconv.FormatFloat(script.Slow, 'g', -1, 64))
 	}
-	gpu = env.Divide(ctx, script.Index, script.Of)
-	return env, gpu, nil
+	env.DivideCores(script.Of)
+	if script.GPU != "" {
+		env.SetGPU(script.GPU)
+	}
+	return env, nil
+}
+
+// baseEnvironment returns the variables of the login and of the user's flags. It writes nothing.
+func (s *server) baseEnvironment(script Script) environ.List {
+	s.login()
+	env := environ.ForScript(s.workDir(), script.Env)
+	if s.place.Login { // the installer of uv puts it there
+		env.Set("PATH", env.Get("PATH")+string(os.PathListSeparator)+filepath.Join(env.Get("HOME"), ".local", "bin"))
+	}
+	return env
+}
+
+func (s *server) gpus(ctx context.Context, script Script) ([]environ.GPU, error) {
+	return s.baseEnvironment(script).GPUs(ctx)
 }
 
 const (

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -100,4 +102,37 @@ func (s *server) sendAfterReply(dir string, d Delivery) {
 		}
 		return errors.Join(err, cleanUp())
 	}
+}
+
+// Bytes returns the size of all files.
+func (d Delivery) Bytes() (n int64) {
+	for _, f := range d.Files {
+		n += f.Size
+	}
+	return n
+}
+
+// Store writes the files below a folder.
+func (d Delivery) Store(dir string, content io.Reader) error {
+	for _, f := range d.Files {
+		name := filepath.Join(dir, f.Path)
+		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+			return err
+		}
+		if err := StoreFile(name, f.Size, content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// StoreFile replaces a file with the next bytes of a delivery.
+func StoreFile(name string, size int64, content io.Reader) error {
+	return disk.Replace(name, func(file *os.File) error {
+		_, err := io.CopyN(file, content, size)
+		if errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%w: %w", ErrConnection, err)
+		}
+		return errors.Join(err, disk.Sync(file))
+	})
 }

@@ -199,7 +199,7 @@ func TestDialRecognisesThePeer(t *testing.T) {
 		t.Fatalf("got %+v, %v", own, err)
 	}
 	own.Port = at.Port // another machine has its address
-	if reached, err := b.Dial([]Endpoint{own, at}); err != nil || !slices.Equal(reached, []string{at.ID}) {
+	if reached, err := b.Dial([]Endpoint{own, at}); err != nil || len(reached) != 1 || reached[at.ID].TCP == "" {
 		t.Errorf("reached %v, %v", reached, err)
 	}
 }

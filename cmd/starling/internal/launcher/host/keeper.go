@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/exitcode"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
@@ -68,6 +69,9 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		}
 		if errors.Is(err, errKilled) && kills < maxKills {
 			kills++
+			Notify(folder, notice.Notice{
+				Kind: notice.Crash, Text: "its agent was killed, perhaps for lack of memory; it starts again",
+			})
 			r.Phase, err = Running, nil
 		}
 		if r.Phase == Running {
@@ -176,7 +180,7 @@ func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles 
 	if err != nil {
 		return nil, nil, errors.Join(err, output.Close())
 	}
-	both := io.MultiWriter(output, printed)
+	both := io.MultiWriter(lossy{output}, lossy{printed})
 	args := append([]string{"host", "agent", "--result", d.path(resultFile), "--log", d.path(outputFile)}, c.Flags...)
 	if rejoin {
 		args = append(args, "--require-peers", rejoinWithin.String())
@@ -185,6 +189,14 @@ func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles 
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.Dir, append(environ.Inherited(), c.Env...), both, both
 	cmd.WaitDelay = time.Second // a child of the script may keep the output open
 	return cmd, func() { _, _ = output.Close(), printed.Close() }, nil
+}
+
+// lossy drops what it cannot write, so that a full disk does not close the script's output.
+type lossy struct{ io.Writer }
+
+func (w lossy) Write(p []byte) (int, error) {
+	_, _ = w.Writer.Write(p) // Status.DiskFull reports it
+	return len(p), nil
 }
 
 // result is what an agent writes at its end.

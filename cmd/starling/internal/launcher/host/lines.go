@@ -7,7 +7,7 @@ import (
 )
 
 // OpenLines opens a peer's output for the lines of its agent. Each Write begins on a new line, because a progress bar
-// of the script never ends its own, and the launcher recognises a line by its beginning.
+// of the script never ends its own.
 func OpenLines(name string) (io.WriteCloser, error) {
 	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600) //nolint:gosec // the keeper names it
 	if err != nil {

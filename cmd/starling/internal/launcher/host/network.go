@@ -2,24 +2,26 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/seed"
 )
+
+// DefaultPort is the first port that a peer tries.
+const DefaultPort = 4001
 
 // A Reservation asks for a port.
 type Reservation struct {
 	Loopback bool `json:"loopback"`        // all peers of the run are on this machine
-	Port     int  `json:"port,omitempty"`  // preferred; 0: the first free one from 4001
+	Port     int  `json:"port,omitempty"`  // preferred; 0: the first free one from DefaultPort
 	Exact    bool `json:"exact,omitempty"` // no other port will do
 }
 
@@ -27,7 +29,36 @@ type Reservation struct {
 type Endpoint struct {
 	ID    string   `json:"id"`
 	Port  int      `json:"port"`
-	Hosts []string `json:"hosts"` // IP addresses or names, best first
+	Hosts []string `json:"hosts"` // IP addresses or names, best first; one that forwards another port has :PORT
+	// Running tells Dial that an agent has the port. It does not state its ID to a probe.
+	Running bool `json:"running,omitempty"`
+}
+
+const loopback = "127.0.0.1"
+
+// An Address is an IP address or a name, with a port.
+type Address struct {
+	Host string
+	Port int
+}
+
+func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(a.Port)) }
+
+// ParseAddress parses HOST:PORT. Any other text is a host at the given port.
+func ParseAddress(text string, port int) Address {
+	name, digits, _ := net.SplitHostPort(text) // digits is empty after an error
+	if given, err := strconv.ParseUint(digits, 10, 16); err == nil && given > 0 {
+		return Address{name, int(given)}
+	}
+	return Address{text, port}
+}
+
+// Addresses returns the addresses at which other peers try the endpoint.
+func (e Endpoint) Addresses() (all []Address) {
+	for _, text := range e.Hosts {
+		all = append(all, ParseAddress(text, e.Port))
+	}
+	return all
 }
 
 // Listen returns the value of network.listen.
@@ -54,7 +85,7 @@ func (r Reservation) candidates(id string) []int {
 		if r.Loopback {
 			ports = append(ports, 10000+random.IntN(22000))
 		} else {
-			ports = append(ports, 4001+i)
+			ports = append(ports, DefaultPort+i)
 		}
 	}
 	return ports
@@ -71,19 +102,19 @@ func (s *server) listen(ctx context.Context, r Reservation) (Endpoint, error) {
 		return Endpoint{}, err
 	}
 	e := Endpoint{ID: string(key.Peer())}
-	ip := ""
-	if r.Loopback {
-		ip = "127.0.0.1"
-	}
-	for _, e.Port = range r.candidates(e.ID) {
-		if s.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", e.at(ip)); err == nil {
-			break
-		}
-	}
-	if s.listener == nil {
+	s.id = e.ID
+	listener, port, err := s.bind(ctx, r, e.ID)
+	if err != nil {
 		return Endpoint{}, fmt.Errorf("%w: choose another one with port= in the host file", err)
 	}
-	go answer(s.listener, e.ID)
+	e.Port = port
+	go answer(listener, e.ID)
+	if !r.Loopback {
+		if s.udp, err = net.ListenUDP("udp", &net.UDPAddr{Port: port}); err == nil { // or else the agent reports it
+			s.reserved = append(s.reserved, s.udp)
+		}
+		e.Hosts = forwarded(environ.Inherited(), port)
+	}
 	for _, addr := range gossip.ExpectedAddrs(Listen(e.Port, r.Loopback)) {
 		if ip := strings.Split(addr, "/")[2]; !slices.Contains(e.Hosts, ip) {
 			e.Hosts = append(e.Hosts, ip)
@@ -92,64 +123,37 @@ func (s *server) listen(ctx context.Context, r Reservation) (Endpoint, error) {
 	return e, nil
 }
 
-func (e Endpoint) at(host string) string { return net.JoinHostPort(host, strconv.Itoa(e.Port)) }
-
-// answer sends the peer's ID to each connection, because another network may have a machine at the same address.
-func answer(listener net.Listener, id string) {
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return
+// forwarded returns the public address of a port according to the variables of RunPod and Vast.ai.
+func forwarded(env environ.List, port int) (addresses []string) {
+	for _, names := range [][2]string{{"RUNPOD_PUBLIC_IP", "RUNPOD_TCP_PORT_"}, {"PUBLIC_IPADDR", "VAST_TCP_PORT_"}} {
+		ip, public := env.Get(names[0]), env.Get(names[1]+strconv.Itoa(port))
+		if ip != "" && public != "" {
+			addresses = append(addresses, net.JoinHostPort(strings.TrimSpace(ip), public))
 		}
-		_, _ = io.WriteString(conn, id) // the dialling host reports a failure
-		_ = conn.Close()
 	}
+	return addresses
 }
 
-// release frees the reserved port.
+// bind reserves the first free port among the candidates.
+func (s *server) bind(ctx context.Context, r Reservation, id string) (listener net.Listener, port int, err error) {
+	ip := ""
+	if r.Loopback {
+		ip = loopback
+	}
+	err = errors.New("no port is given")
+	for _, port := range r.candidates(id) {
+		if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", Address{ip, port}.String()); err == nil {
+			s.reserved = append(s.reserved, listener)
+			return listener, port, nil
+		}
+	}
+	return nil, 0, err
+}
+
+// release frees the reserved ports.
 func (s *server) release() {
-	if s.listener != nil {
-		_ = s.listener.Close() // nothing was written to it
-		s.listener = nil
+	for _, socket := range s.reserved {
+		_ = socket.Close() // it has only answered probes
 	}
-}
-
-// dialTimeout allows for two lost packets in a TCP handshake.
-const dialTimeout = 5 * time.Second
-
-// dial returns the IDs of the endpoints that answer.
-func dial(ctx context.Context, endpoints []Endpoint) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	var group sync.WaitGroup
-	reached := []string{}
-	for _, e := range endpoints {
-		ctx, found := context.WithCancel(ctx)
-		defer found()
-		for _, host := range e.Hosts {
-			group.Go(func() {
-				if answers(ctx, e.at(host), e.ID) {
-					found()
-					mu.Lock()
-					defer mu.Unlock()
-					reached = append(reached, e.ID)
-				}
-			})
-		}
-	}
-	group.Wait()
-	return reached, nil
-}
-
-func answers(ctx context.Context, addr, id string) bool {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	got := make([]byte, len(id))
-	_, err = io.ReadFull(conn, got)
-	return err == nil && string(got) == id
+	s.reserved = nil
 }

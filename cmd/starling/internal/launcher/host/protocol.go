@@ -20,7 +20,7 @@ import (
 )
 
 // Greeting is the first line that Serve writes. A shell's start-up files may print other lines before it. The number
-// changes when the protocol does.
+// changes when an operation changes its meaning.
 const Greeting = "starling host 1"
 
 // maxLine bounds a request or a reply, which may list project.MaxFiles files.
@@ -44,12 +44,25 @@ const (
 	opWritten  = "written"
 	opSend     = "send"
 	opTunnel   = "tunnel"
+
+	opMultiplex  = "multiplex"
+	opInstall    = "install"
+	opGPUs       = "gpus"
+	opMeasure    = "measure"
+	opReserve    = "reserve"
+	opAccept     = "accept"
+	opConnect    = "connect"
+	opCheckpoint = "checkpoint"
+	opRestore    = "restore"
+	opAdopt      = "adopt"
+	opFree       = "free"
 )
 
 type message struct {
-	Op    string          `json:"op,omitempty"`
-	Error string          `json:"error,omitempty"`
-	Body  json.RawMessage `json:"body,omitempty"`
+	Op       string          `json:"op,omitempty"`
+	Error    string          `json:"error,omitempty"`
+	Progress string          `json:"progress,omitempty"` // a line that precedes the reply
+	Body     json.RawMessage `json:"body,omitempty"`
 }
 
 func send(w io.Writer, m message, body any) (err error) {
@@ -77,10 +90,12 @@ func receive(r *bufio.Reader) (m message, err error) {
 // A Place says where a peer lives on its host. Relative paths begin at the working directory of Serve, which is the
 // home directory on a host that ssh has reached.
 type Place struct {
-	Dir    string `json:"dir"`              // the peer's folder
-	Run    string `json:"run"`              // the run's name
-	Folder string `json:"folder,omitempty"` // where the script runs; by default in the copy of the project
-	Venv   string `json:"venv,omitempty"`   // a Python environment, whose programs come first on the PATH
+	Dir     string `json:"dir"`               // the peer's folder
+	Run     string `json:"run"`               // the run's name
+	Folder  string `json:"folder,omitempty"`  // where the script runs; by default in the copy of the project
+	Venv    string `json:"venv,omitempty"`    // a Python environment, whose programs come first on the PATH
+	Sibling string `json:"sibling,omitempty"` // the folder of a peer on this host that gets the project first
+	Login   bool   `json:"login,omitempty"`   // ssh has reached the host, so scripts need the variables of a login
 }
 
 // runDir is the folder of a peer's files for one run.
@@ -105,4 +120,6 @@ const (
 	resultFile   = "result.json"    // what the agent prints for --json
 	outputFile   = "output.log"     // all output of the agent and the script
 	printedFile  = "script.log"     // the script's output alone
+	noticesFile  = "notices.jsonl"  // of the agent and the keeper, since the last start
+	heldFile     = "held"           // exists while a checkpoint is in memory
 )

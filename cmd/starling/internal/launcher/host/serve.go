@@ -25,9 +25,15 @@ type server struct {
 	place   Place
 
 	files    []project.File // of the last plan
-	needed   []int
-	listener net.Listener
-	then     func() error // runs after the reply, to write what follows it
+	needed   []int          // those that the client sends
+	borrowed []int          // those that the sibling has
+	roots    []string       // of the copy's packages, from the last check
+
+	id       string // of the peer, from the last listen
+	reserved []io.Closer
+	udp      *net.UDPConn // among them, or nil
+
+	then func() error // runs after the reply, to write what follows it
 }
 
 // Serve answers a Client until in ends.
@@ -58,7 +64,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		if err != nil {
 			reply.Error, body = err.Error(), nil
 		}
-		if err = cmp.Or(send(out, reply, body), s.then()); errors.Is(err, errTunnelClosed) {
+		if err = cmp.Or(send(out, reply, body), s.then()); errors.Is(err, errStreamClosed) {
 			return nil
 		}
 		if err != nil {
@@ -71,54 +77,69 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 const DiskAdvice = "free some space, or choose a folder on another disk with --dir"
 
 func (s *server) handle(ctx context.Context, m message) (any, error) {
-	if s.place.Dir == "" && m.Op != opOpen {
+	do := s.operations()[m.Op]
+	switch {
+	case m.Op == opMultiplex:
+		s.then = func() error { return s.multiplex(ctx) }
+		return struct{}{}, nil
+	case s.place.Dir == "" && m.Op != opOpen:
 		return nil, fmt.Errorf("%s before %s", m.Op, opOpen)
+	case do == nil:
+		return nil, fmt.Errorf("unknown operation %q", m.Op)
 	}
-	switch m.Op {
-	case opOpen:
-		return apply(ctx, m, s.open)
-	case opPlan:
-		return apply(ctx, m, s.plan)
-	case opPut:
-		return nil, s.put()
-	case opCheck:
-		return apply(ctx, m, s.check)
-	case opListen:
-		return apply(ctx, m, s.listen)
-	case opDial:
-		return apply(ctx, m, dial)
-	case opStart:
-		return apply(ctx, m, s.start)
-	case opRejoin:
-		return nil, s.startKeeper(ctx, "--rejoin")
-	case opMinPeers:
-		return apply(ctx, m, s.setMinPeers)
-	case opStop:
-		return nil, s.stop(ctx)
-	case opStatus:
-		return apply(ctx, m, s.status)
-	case opExport:
-		return apply(ctx, m, s.export)
-	case opCollect:
-		return apply(ctx, m, s.collect)
-	case opWritten:
-		return s.results()
-	case opSend:
-		return apply(ctx, m, s.sendResults)
-	case opTunnel:
-		return nil, s.tunnel(ctx)
-	}
-	return nil, fmt.Errorf("unknown operation %q", m.Op)
+	return do(ctx, m.Body)
 }
 
-func apply[Request, Reply any](ctx context.Context, m message, f func(context.Context, Request) (Reply, error)) (
-	any, error,
-) {
-	var request Request
-	if err := json.Unmarshal(m.Body, &request); err != nil {
-		return nil, err
+// An operation returns the body of the reply to a request.
+type operation func(context.Context, json.RawMessage) (any, error)
+
+func (s *server) operations() map[string]operation {
+	return map[string]operation{
+		opOpen:       typed(s.open),
+		opPlan:       typed(s.plan),
+		opPut:        action(s.put),
+		opInstall:    typed(s.install),
+		opGPUs:       typed(s.gpus),
+		opCheck:      typed(s.check),
+		opListen:     typed(s.listen),
+		opDial:       typed(s.dial),
+		opMeasure:    typed(measure),
+		opReserve:    typed(s.reserveTunnel),
+		opStart:      typed(s.start),
+		opRejoin:     action(func(ctx context.Context) error { return s.startKeeper(ctx, "--rejoin") }),
+		opMinPeers:   typed(s.setMinPeers),
+		opStop:       action(s.stop),
+		opStatus:     typed(s.status),
+		opExport:     typed(s.export),
+		opCollect:    typed(s.collect),
+		opWritten:    query(s.results),
+		opSend:       typed(s.sendResults),
+		opCheckpoint: query(s.sendCheckpoint),
+		opRestore:    typed(s.restore),
+		opAdopt:      typed(s.adopt),
+		opFree:       action(func(context.Context) error { return s.place.runDir().freeMemory() }),
+		opTunnel:     action(s.tunnel),
+		opAccept:     typed(s.accept),
+		opConnect:    typed(s.connect),
 	}
-	return f(ctx, request)
+}
+
+func typed[Request, Reply any](f func(context.Context, Request) (Reply, error)) operation {
+	return func(ctx context.Context, body json.RawMessage) (any, error) {
+		var request Request
+		if err := json.Unmarshal(body, &request); err != nil {
+			return nil, err
+		}
+		return f(ctx, request)
+	}
+}
+
+func action(f func(context.Context) error) operation {
+	return func(ctx context.Context, _ json.RawMessage) (any, error) { return nil, f(ctx) }
+}
+
+func query[Reply any](f func() (Reply, error)) operation {
+	return func(context.Context, json.RawMessage) (any, error) { return f() }
 }
 
 // A Machine describes a host.
@@ -136,7 +157,7 @@ func ThisMachine() Machine {
 }
 
 func (s *server) open(_ context.Context, p Place) (_ Machine, err error) {
-	for _, path := range []*string{&p.Dir, &p.Folder, &p.Venv} {
+	for _, path := range []*string{&p.Dir, &p.Folder, &p.Venv, &p.Sibling} {
 		if *path == "" {
 			continue
 		}

@@ -45,7 +45,7 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 	if dir.kept() {
 		return started, errors.New("the peer is running already")
 	}
-	env, _, err := s.environment(ctx, job.Script)
+	env, err := s.environment(job.Script)
 	if err != nil {
 		return started, err
 	}
@@ -63,6 +63,7 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 	if err := errors.Join(
 		WritePrivate(dir.path(ConfigFile), []byte(job.Config)), WritePrivate(dir.path(RunKeyFile), []byte(job.RunKey)),
 		writeJSON(dir.path(commandFile), c), remove(dir.path(stopFile)), remove(dir.path(minPeersFile)),
+		remove(dir.path(noticesFile)),
 	); err != nil {
 		return started, err
 	}
@@ -91,8 +92,11 @@ func (s *server) startKeeper(ctx context.Context, flags ...string) error {
 	}
 	defer output.Close()
 	before := dir.record()
-	args := append([]string{"host", "keep", string(dir)}, flags...)
-	cmd := exec.Command(s.program, args...) //nolint:gosec,noctx // this program, which outlives the context
+	args := append([]string{s.program, "host", "keep", string(dir)}, flags...)
+	if s.login(); s.place.Login {
+		args = append(outlastLogout(ctx), args...)
+	}
+	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec,noctx // this program, which outlives the context
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(dir), output, output
 	detach(cmd)
 	if err := cmd.Start(); err != nil {

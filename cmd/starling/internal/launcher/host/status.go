@@ -1,15 +1,18 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/address"
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 )
@@ -40,11 +43,15 @@ func (d runDir) record() (r record) {
 	return r
 }
 
-// Offsets are positions in a peer's two files of output. A negative one stands for the end of the file.
+// Offsets are positions in a peer's files of output. A negative one stands for the end of the file.
 type Offsets struct {
 	Output  int64 `json:"output"`  // of the agent and the script
 	Printed int64 `json:"printed"` // of the script alone
+	Notices int64 `json:"notices"`
 }
+
+// NoOutput asks for a status alone.
+var NoOutput = Offsets{-1, -1, -1}
 
 // Status is the state of a peer.
 type Status struct {
@@ -67,10 +74,11 @@ type Status struct {
 	// DiskFull says that the peer's folder has no room even for its output.
 	DiskFull bool `json:"disk_full,omitempty"`
 
-	Output  []byte  `json:"output,omitempty"`
-	Printed []byte  `json:"printed,omitempty"`
-	Next    Offsets `json:"next"`
-	More    bool    `json:"more,omitempty"` // the output continues at Next
+	Output  []byte          `json:"output,omitempty"`
+	Printed []byte          `json:"printed,omitempty"`
+	Notices []notice.Notice `json:"notices,omitempty"`
+	Next    Offsets         `json:"next"`
+	More    bool            `json:"more,omitempty"` // the output continues at Next
 }
 
 // Role is the agent's node.Role.
@@ -82,9 +90,17 @@ type Role struct {
 
 // Saved describes the newest checkpoint of a peer.
 type Saved struct {
-	Steps uint64 `json:"steps"`
-	Hash  string `json:"hash"` // of the model's file
+	Steps    uint64 `json:"steps"`
+	Hash     string `json:"hash"`                // of the model's file
+	Position uint64 `json:"position,omitempty"`  // of the run's clock, if it has one
+	InMemory bool   `json:"in_memory,omitempty"` // see Holder
 }
+
+// Step returns how far the checkpoint is trained.
+func (s Saved) Step() uint64 { return cmp.Or(s.Position, s.Steps) }
+
+// Compare orders the checkpoints of a run by their training.
+func (s Saved) Compare(other Saved) int { return cmp.Compare(s.Step(), other.Step()) }
 
 // maxOutput bounds the output in one Status.
 const maxOutput = 1 << 20
@@ -92,7 +108,7 @@ const maxOutput = 1 << 20
 func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	dir := s.place.runDir()
 	kept, r := dir.kept(), dir.record() // in this order, because a keeper writes its record before it ends
-	saved, folder := dir.saved()
+	saved, _ := dir.saved()
 	free, known := disk.Free(string(dir))
 	status := Status{
 		Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: saved, Starts: r.Starts, MinPeers: dir.minPeers(),
@@ -103,7 +119,7 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 		result := dir.result()
 		status.StepsLeft = result.StepsLeft
 		status.Role = result.Role
-		status.Position = position(folder)
+		status.Position = saved.Position
 	case kept && r.Phase == Running:
 		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
 			state, err := recorded.Ask(ctx, "")
@@ -118,6 +134,7 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	}
 	status.Output, status.Next.Output = readFrom(dir.path(outputFile), from.Output)
 	status.Printed, status.Next.Printed = readFrom(dir.path(printedFile), from.Printed)
+	status.Notices, status.Next.Notices = dir.notices(from.Notices)
 	status.More = len(status.Output) == maxOutput || len(status.Printed) == maxOutput
 	return status, nil
 }
@@ -126,27 +143,45 @@ func (d runDir) addressPath() string { return address.Path(d.path(IdentityFile))
 
 // saved reads the newest manifest without verifying the checkpoint, which would read all of it.
 func (d runDir) saved() (newest Saved, folder string) {
-	entries, _ := os.ReadDir(d.path(CheckpointsDir)) // the agent creates the folder
-	for _, entry := range entries {
+	var manifest checkpoint.Manifest
+	for _, candidate := range d.checkpoints() {
 		var m checkpoint.Manifest
-		if is, _ := filepath.Match("ckpt-*", entry.Name()); is &&
-			readJSON(filepath.Join(d.path(CheckpointsDir), entry.Name(), "manifest.json"), &m) == nil &&
-			m.Steps > newest.Steps {
-			newest = Saved{Steps: m.Steps, Hash: m.Files[checkpoint.ModelFile].SHA256}
-			folder = filepath.Join(d.path(CheckpointsDir), entry.Name())
+		if readJSON(filepath.Join(candidate, manifestFile), &m) == nil && m.Steps > manifest.Steps {
+			manifest = m
+			folder = candidate
 		}
 	}
-	return newest, folder
+	if folder == "" {
+		return Saved{}, ""
+	}
+	return describeSaved(folder, manifest), folder
 }
 
-// position returns the step of the run's clock in a checkpoint, or 0 if there is no checkpoint or no clock.
+func describeSaved(folder string, m checkpoint.Manifest) Saved {
+	return Saved{
+		Steps: m.Steps, Hash: m.Files[checkpoint.ModelFile].SHA256, Position: position(folder), InMemory: isHeld(folder),
+	}
+}
+
+// checkpoints returns the folders of the peer's checkpoints.
+func (d runDir) checkpoints() (folders []string) {
+	entries, _ := os.ReadDir(d.path(CheckpointsDir)) // the agent creates the folder
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), "ckpt-") {
+			folders = append(folders, filepath.Join(d.path(CheckpointsDir), entry.Name()))
+		}
+	}
+	return folders
+}
+
+// position returns the step of the run's clock in a checkpoint, or 0 if there is no clock.
 func position(folder string) uint64 {
 	var machine struct {
 		Job struct {
 			Position float64 `json:"position"`
 		} `json:"Job"`
 	}
-	if folder == "" || readJSON(filepath.Join(folder, "machine.json"), &machine) != nil {
+	if readJSON(filepath.Join(folder, "machine.json"), &machine) != nil {
 		return 0
 	}
 	return uint64(math.Ceil(machine.Job.Position))

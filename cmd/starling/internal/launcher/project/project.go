@@ -75,6 +75,8 @@ type selection struct {
 	root    string
 	prefix  string // the path of root in its Git repository
 	matcher *gitignore.Matcher
+	own     *gitignore.Matcher // has only the patterns of IgnoreFile
+	tracked map[string]bool
 	limit   int64
 	except  []string
 }
@@ -86,8 +88,8 @@ func Select(ctx context.Context, root string, limit int64, except []string) (*Li
 	if err != nil {
 		return nil, err
 	}
-	s := &selection{root: root, limit: limit, except: except}
-	s.readRepository()
+	s := &selection{root: root, limit: limit, except: except, own: gitignore.New("")}
+	s.readRepository(ctx)
 	if err := s.walk(ctx, "."); err != nil {
 		return nil, err
 	}
@@ -95,7 +97,7 @@ func Select(ctx context.Context, root string, limit int64, except []string) (*Li
 }
 
 // readRepository reads the ignore files above the project, if it is a part of a Git repository that Git tracks.
-func (s *selection) readRepository() {
+func (s *selection) readRepository(ctx context.Context) {
 	s.matcher = gitignore.New("")
 	top := s.root
 	for !disk.Exists(filepath.Join(top, ".git")) {
@@ -104,6 +106,7 @@ func (s *selection) readRepository() {
 		}
 		top = filepath.Dir(top)
 	}
+	s.tracked = trackedFiles(ctx, s.root)
 	matcher, prefix := gitignore.New(top), ""
 	for name := range strings.SplitSeq(filepath.ToSlash(s.root[len(top):]), "/") {
 		if prefix != "" {
@@ -151,6 +154,9 @@ func (s *selection) readIgnoreFile(name, scope string) error {
 		return fmt.Errorf("read the ignore file %s: %w", name, err)
 	}
 	s.matcher.AddPatterns(text, scope)
+	if filepath.Base(name) == IgnoreFile {
+		s.own.AddPatterns(text, scope)
+	}
 	return nil
 }
 
@@ -159,7 +165,7 @@ func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
 	switch {
 	case StaysOnItsMachine(full, isDir), slices.Contains(s.except, name):
 		return nil
-	case s.matcher.MatchPath(path.Join(s.prefix, name), isDir):
+	case s.ignores(name, isDir):
 		if isDir {
 			s.addEmpty(name)
 			name += "/"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -147,5 +148,22 @@ func TestSelectEndsWithItsContext(t *testing.T) {
 	cancel()
 	if _, err := Select(ctx, folder(t, "a", ""), 100, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestOnlyOurIgnoreFileExcludesTrackedFiles(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip(err)
+	}
+	root := folder(t, ".gitignore", "*.json\nout/\n", IgnoreFile, "key.json\n",
+		"settings.json", "", "key.json", "", "result.json", "", "out/a/README", "", "out/a/model", "", "out/b/model", "")
+	for _, args := range [][]string{{"init"}, {"add", "-f", "settings.json", "key.json", "out/a/README"}} {
+		if out, err := exec.Command("git", append([]string{"-C", root}, args...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	if got, _ := selected(t, root); got != "out/a/README settings.json" {
+		t.Errorf("got %s", got)
 	}
 }
