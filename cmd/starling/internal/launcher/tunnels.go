@@ -1,6 +1,6 @@
 package launcher
 
-// This file carries the traffic of peers that have no other path. The agents encrypt it from end to end, as on any path.
+// This file carries the traffic of peers that have no other path. The agents encrypt it from end to end.
 
 import (
 	"context"

@@ -89,7 +89,8 @@ func outlastLogout(ctx context.Context) []string {
 	defer cancel()
 	words := []string{"systemd-run", "--user", "--scope", "--quiet"}
 	script := `[ "$(loginctl show-user "$(id -u)" --property=Linger)" = Linger=yes ] && "$0" "$@" true`
-	if exec.CommandContext(ctx, "sh", append([]string{"-c", script}, words...)...).Run() != nil { //nolint:gosec // constant
+	//nolint:gosec // a constant script
+	if exec.CommandContext(ctx, "sh", append([]string{"-c", script}, words...)...).Run() != nil {
 		return nil
 	}
 	return words

@@ -42,6 +42,7 @@ type Address struct {
 	Port int
 }
 
+// String returns HOST:PORT.
 func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(a.Port)) }
 
 // ParseAddress parses HOST:PORT. Any other text is a host at the given port.
