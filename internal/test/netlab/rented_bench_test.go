@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -92,11 +94,13 @@ func (p *laptop) timeArrival(sink net.Listener, size int, script string) time.Du
 // BenchmarkRentedStart compares the time to the first step on 16 prepared hosts with that on 2, without the time from
 // the last script's start to the end of the last one's imports.
 func BenchmarkRentedStart(b *testing.B) {
-	for _, delay := range []time.Duration{0, 20 * time.Millisecond, 75 * time.Millisecond} {
-		b.Run(fmt.Sprint(2*delay), func(b *testing.B) {
+	for _, cores := range []string{"shared", "own"} {
+		b.Run(cores, func(b *testing.B) {
 			p := laptopIn(New(b, binary), strings.Split("abcdefghijklmnop", "")...)
-			if delay > 0 {
-				p.lab.Impair(delay, 0)
+			for _, s := range p.servers {
+				if cores == "own" {
+					s.limitCPU(0.8 * float64(runtime.NumCPU()) / 16)
+				}
 			}
 			p.boot()
 			p.timeStart(16)
@@ -109,6 +113,24 @@ func BenchmarkRentedStart(b *testing.B) {
 			b.ReportMetric(many.Seconds()/few.Seconds(), "ratio")
 		})
 	}
+}
+
+// limitCPU gives a server the same share of the machine however many others run, as if it had its own slow processor.
+func (s *Server) limitCPU(cores float64) {
+	groups, _ := os.ReadFile("/proc/self/cgroup")
+	own := regexp.MustCompile(`:cpu(?:,cpuacct)?:(.*)`).FindSubmatch(groups)
+	if own == nil {
+		s.t.Skip("it needs the cpu controller of cgroups v1")
+	}
+	dir, err := os.MkdirTemp("/sys/fs/cgroup/cpu"+string(own[1]), "netlab")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() {
+		s.Kill()
+		os.Remove(dir)
+	})
+	s.Setup = fmt.Sprintf("echo %.0f > %s/cpu.cfs_quota_us; echo 0 > %[2]s/cgroup.procs", 1e5*cores, dir)
 }
 
 func (p *laptop) timeStart(hosts int) time.Duration {

@@ -50,7 +50,7 @@ func (p *pair) String() string {
 		text += ", " + megabits(p.rate)
 	}
 	if p.RTT > 0 {
-		text += fmt.Sprintf(", round trip %.1f ms", 1000*p.RTT.Seconds())
+		text += fmt.Sprintf(", round trip %.2f ms", 1000*p.RTT.Seconds())
 	}
 	return text
 }

@@ -89,6 +89,7 @@ const maxRepeated = 8
 // repeatTroubles prints the troubles again, first those that have cost training.
 func (l *Launcher) repeatTroubles() {
 	var events, conditions []string
+	having := map[string][]string{} // the peers of each condition
 	lacksSpace := map[string]bool{}
 	for _, t := range l.troubles.list() {
 		switch {
@@ -98,11 +99,16 @@ func (l *Launcher) repeatTroubles() {
 		case t.kind == notice.Rollback:
 			events = append(events, fmt.Sprintf("%s has diverged (rollbacks: %d): %s", t.Peer, t.Count, t.Text))
 		case t.kind != notice.Storage || !lacksSpace[t.Peer]:
-			conditions = append(conditions, t.Peer+": "+t.Text)
+			if having[t.Text] = append(having[t.Text], t.Peer); len(having[t.Text]) == 1 {
+				conditions = append(conditions, t.Text)
+			}
 		}
 		lacksSpace[t.Peer] = lacksSpace[t.Peer] || t.kind == notice.Storage
 	}
-	all := slices.Concat(events, conditions)
+	all := events
+	for _, text := range conditions {
+		all = append(all, abridge(having[text])+": "+text)
+	}
 	if len(all) > maxRepeated {
 		all = append(all[:maxRepeated], fmt.Sprintf("and %d more of the warnings above", len(all)-maxRepeated))
 	}

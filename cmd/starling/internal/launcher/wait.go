@@ -265,7 +265,8 @@ func (l *waitList) news() (news []wait) {
 		return nil
 	}
 	for i, w := range l.waits {
-		if !w.told && w.elapsed() >= noticeAfter {
+		endsWithout := l.stage == underWay && w.Err != nil && slices.ContainsFunc(l.waits, wait.evaluates)
+		if !w.told && !endsWithout && w.elapsed() >= noticeAfter {
 			l.waits[i].told = true
 			news = append(news, w)
 		}
