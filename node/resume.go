@@ -74,6 +74,9 @@ func (n *Node) restore(c lifecycle.Config, loaded *checkpoint.Loaded) (*lifecycl
 	if err := n.worker.Restore(s.Trainer); err != nil {
 		return nil, err
 	}
+	if loaded.Manifest.Moved && s.Machine.Ending != nil { // they will not confirm the final model
+		s.Machine.Ending.Partners = nil
+	}
 	if s.Machine.Lineage == nil {
 		c.Signs = n.signs(loaded)
 	}

@@ -80,17 +80,20 @@ func (n *Node) openStore() (err error) {
 	return nil
 }
 
-// checkSpace warns as soon as the model is known if not even its parameters fit on the disk twice. A new checkpoint is
-// complete before an old one is deleted.
+// checkSpace warns as soon as the model is known if two checkpoints may not fit on the disk. A new one is complete
+// before an old one is deleted.
 func (n *Node) checkSpace() error {
 	dir := string(n.config.Checkpoint.Dir)
 	needed := 4 * int64(n.model.Params)
+	if n.external != nil { // the two moments of Adam
+		needed *= 3
+	}
 	if !n.model.Resumed {
 		needed *= 2
 	}
 	if free := capacity.Space(dir); n.store != nil && free < needed {
 		notice.Storage.Sayf(n.options.Say, "storage",
-			"its disk has %s free, and checkpoints need %s besides the optimizer's state: free some space in %s",
+			"its disk has %s free, and checkpoints may need %s: free some space in %s",
 			checkpoint.Size(free), checkpoint.Size(needed), dir)
 	}
 	return nil

@@ -48,6 +48,8 @@ type Manifest struct {
 	Loss *float64 `json:"loss,omitempty"`
 	// Shared marks the model as it was when the peer's last neighbour finished. The newest such checkpoint is kept.
 	Shared bool `json:"shared,omitempty"`
+	// Moved marks a checkpoint that starling run has given to a new peer, in place of the peers that it lists.
+	Moved bool `json:"moved,omitempty"`
 	// Files describes the other files of the checkpoint. Save sets it.
 	Files map[string]FileInfo `json:"files"`
 }

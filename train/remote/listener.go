@@ -177,7 +177,7 @@ func (l *Listener) run() {
 		go func() {
 			defer l.clients.Done()
 			if err := l.receive(conn); err != nil && !errors.Is(err, errClosed) {
-				notice.Refusal.Sayf(l.config.Say, "trainer", "refused: %v", err)
+				l.config.Say("trainer    refused: %v", err) // the script then fails with this cause, or attaches in another way
 			}
 		}()
 	}

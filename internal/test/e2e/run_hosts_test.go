@@ -28,7 +28,7 @@ func TestRunResumesOnOtherHosts(t *testing.T) {
 	w.write(w.hold(), "")
 	w.write("train.py", strings.Replace(lineScript, "        x = ",
 		"        if step < 500 and 'a' not in os.getcwd().split('/'): sys.exit('it has begun anew')\n        x = ", 1))
-	w.rented("--hosts a --no-backup --detach").finish(0)
+	w.rented("--hosts a --peers 2 --no-backup --detach").finish(0)
 	w.start("logs", "--follow").await(`^held`)
 	w.start("stop").finish(0)
 
@@ -37,7 +37,7 @@ func TestRunResumesOnOtherHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.rented("--hosts empty --resume").finish(exitUsage, `neither these hosts nor this machine has a checkpoint`)
-	run := w.rented("--hosts b --resume").await(`^found +the files of a on b`).await(`^backup `)
+	run := w.rented("--hosts b --resume").await(`^found +the files of a-\d on b`).await(`^backup `)
 	run.Process.Kill()
 	agent := w.seen("b").Agent
 	if err := os.Rename(w.home("b"), w.home("destroyed")); err != nil {
@@ -50,7 +50,7 @@ func TestRunResumesOnOtherHosts(t *testing.T) {
 	run.await(`^empty +training`)
 	os.Remove(w.hold())
 	run.finish(0, `^finished +c, empty$`, `^model +model.safetensors .*the same on all peers$`)
-	if run.has("begun anew") == nil {
+	if run.has("begun anew|incomplete") == nil {
 		t.Error(run.output())
 	}
 }

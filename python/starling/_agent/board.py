@@ -65,8 +65,8 @@ def read(key: str) -> Any:
 
 def relay(record: logging.LogRecord) -> bool:
     """Let the agent report a warning, because the launcher shows only one peer's output. It is a filter of logging."""
-    is_wanted = exists() and record.levelno >= logging.WARNING and not record.exc_info
-    return not is_wanted or ask(warn=record.getMessage()[:MAX_NOTE]) is GONE
+    is_trouble = record.levelno >= logging.WARNING and not record.exc_info and "routine" not in vars(record)
+    return not is_trouble or not exists() or ask(warn=record.getMessage()[:MAX_NOTE]) is GONE
 
 
 def speaks() -> bool:

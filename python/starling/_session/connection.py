@@ -212,7 +212,8 @@ class Connection:
         # After close, optimizers and samplers work as without an agent.
         if self.finished and not self._closing and not self.session.clock.reading.finished:
             self.session.stopped = body.get("why") or "stopped"
-            log.warning("the run is over (%s): the model is final", explain(self.session.stopped))
+            why = explain(self.session.stopped)
+            log.warning("the run is over (%s): the model is final", why, extra={"routine": True})
         return True
 
     def save(self) -> Stream:

@@ -24,7 +24,8 @@ var backup = Peer{Name: "launcher", Host: Host{Destination: Local, Dir: StateDir
 // backupShare is the most of the time that an attached launcher spends on copying checkpoints.
 const backupShare = 0.05
 
-func (r *Run) backsUp() bool { return !r.NoBackup && r.hasRemote() }
+// backsUp is false for a run of release 0.3.0, whose hosts may be unable to send a checkpoint.
+func (r *Run) backsUp() bool { return !r.NoBackup && r.hasRemote() && !r.Began.IsZero() }
 
 // backupView returns the view of the launcher's checkpoint, which is empty if there is none.
 func (l *Launcher) backupView(ctx context.Context, r *Run) View {
@@ -58,7 +59,7 @@ func (l *Launcher) BackUp(ctx context.Context, r *Run, views []View) {
 	if !r.backsUp() || from.Complete() || from.Saved.Compare(l.backupView(ctx, r).Saved) <= 0 {
 		return
 	}
-	l.Say("copying", "the checkpoint of step %d from %s, so that the run can resume on any hosts", from.Saved.Step(),
+	l.Say("copying", "the checkpoint of step %d from %s, to resume on any hosts; Ctrl-C skips that", from.Saved.Step(),
 		from.Peer.Name)
 	if _, err := l.copyCheckpoint(ctx, r, from.Peer, backup); err != nil && ctx.Err() == nil {
 		l.Say("warning", "the checkpoint is only on the hosts: %v; %s tries again", err, hint.Command("run", "fetch"))
@@ -146,4 +147,14 @@ func (s *startup) restore(ctx context.Context) error {
 			"begin a new run with --fresh", s.run.Name)
 	}
 	return nil
+}
+
+// freeMemory releases the checkpoints that hosts hold in memory for a run that is over.
+func (l *Launcher) freeMemory(ctx context.Context, r *Run, views []View) {
+	_ = each(views, func(v View) error { // a host that does not answer frees it when it restarts
+		if v.Phase == host.Absent || v.Phase == host.Running {
+			return nil
+		}
+		return l.with(ctx, r, v.Peer, func(s *session) error { return s.FreeMemory() })
+	})
 }

@@ -31,7 +31,7 @@ func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View) error {
 	default: // the model takes a name that they have left free
 		err = errors.Join(l.returnFiles(ctx, r, from), l.Fetch(ctx, r, views, Wanted{}))
 	}
-	if err == nil {
+	if err == nil && r.Ended {
 		l.freeMemory(ctx, r, views)
 	}
 	if from.Error != "" {

@@ -179,16 +179,6 @@ func (l *Launcher) export(
 // lacksRoom matches the system's words for a full disk in the error of a host.
 var lacksRoom = regexp.MustCompile(`no space left|quota exceeded`)
 
-// freeMemory releases the checkpoints that hosts hold in memory, once the final model is on this machine.
-func (l *Launcher) freeMemory(ctx context.Context, r *Run, views []View) {
-	_ = each(views, func(v View) error { // a host that does not answer frees it when it restarts
-		if !r.Ended || !v.Saved.InMemory {
-			return nil
-		}
-		return l.with(ctx, r, v.Peer, func(s *session) error { return s.FreeMemory() })
-	})
-}
-
 func (l *Launcher) noModel(r *Run, views []View) error {
 	var errs []error
 	for _, v := range views {

@@ -190,9 +190,13 @@ func failedAtStart(views []View) bool {
 // attend says for whom the launcher waits, and does what need not wait for them any longer.
 func (f *follower) attend(ctx context.Context, r *Run, views []View) {
 	for _, w := range f.waiting.news() {
-		if w.limit == noLimit {
+		switch {
+		case len(doing(views, unreachable)) == len(views):
+			f.Say("waiting", "for %s (%s); if all hosts are lost, repeat the command with others and --resume", w.Peer.Name,
+				w.Activity())
+		case w.limit == noLimit:
 			f.Say("waiting", "for %s (%s); %s ends the run", w.Peer.Name, w.Activity(), hint.Command("run", "stop"))
-		} else {
+		default:
 			f.Say("waiting", "for %s (%s), for up to %s", w.Peer.Name, w.Activity(), w.limit.Round(time.Second))
 		}
 	}

@@ -131,6 +131,9 @@ func (s *startup) retire(ctx context.Context) error {
 	if s.retired, err = s.stopPeers(ctx, s.last, gone); err != nil && ctx.Err() == nil {
 		s.Say("warning", "a peer of run %s could not be stopped: %v", s.last.Name, err)
 	}
+	if !s.resumes() {
+		s.freeMemory(ctx, s.last, s.retired)
+	}
 	return ctx.Err()
 }
 

@@ -86,7 +86,7 @@ func (l *Launcher) report(peer string, n notice.Notice) {
 // maxRepeated bounds the troubles in the summary.
 const maxRepeated = 8
 
-// repeatTroubles prints the troubles again, first those that have cost training.
+// repeatTroubles prints the troubles again, first those that have cost training. It leaves out advice.
 func (l *Launcher) repeatTroubles() {
 	var events, conditions []string
 	having := map[string][]string{} // the peers of each condition
@@ -98,6 +98,7 @@ func (l *Launcher) repeatTroubles() {
 				t.Peer, t.Count, cmp.Or(t.cause, t.Text)))
 		case t.kind == notice.Rollback:
 			events = append(events, fmt.Sprintf("%s has diverged (rollbacks: %d): %s", t.Peer, t.Count, t.Text))
+		case t.kind == notice.Advice:
 		case t.kind != notice.Storage || !lacksSpace[t.Peer]:
 			if having[t.Text] = append(having[t.Text], t.Peer); len(having[t.Text]) == 1 {
 				conditions = append(conditions, t.Text)

@@ -91,6 +91,7 @@ func (d runDir) replaceCheckpoints(folder string, m checkpoint.Manifest) error {
 		return err
 	}
 	m.Peer = string(key.Peer())
+	m.Moved = true
 	if err := writeJSON(filepath.Join(folder, manifestFile), m); err != nil {
 		return err
 	}

@@ -91,7 +91,8 @@ class Environment:
 def download_pip() -> bytes:
     settings = configparser.RawConfigParser()
     settings.read(["/etc/pip.conf", Path.home() / ".pip/pip.conf", Path.home() / ".config/pip/pip.conf"])
-    index = os.environ.get("PIP_INDEX_URL") or settings.get("global", "index-url", fallback="https://pypi.org/simple")
+    configured = settings.get("global", "index-url", fallback="https://pypi.org/simple")
+    index = os.environ.get("PIP_INDEX_URL") or configured
     try:
         with urlopen(index.rstrip("/") + "/pip/", timeout=60) as page:
             link = urljoin(page.url, re.findall(rf'href="([^"]*{PIP})', page.read().decode())[0])

@@ -86,6 +86,7 @@ func probeTCP(ctx context.Context, endpoints []Endpoint) map[string]Reach {
 }
 
 func answers(ctx context.Context, addr string, e Endpoint) (Reach, bool) {
+	began := time.Now() // the handshake and the answer take one round trip each
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return Reach{}, false
@@ -96,10 +97,9 @@ func answers(ctx context.Context, addr string, e Endpoint) (Reach, bool) {
 	if e.Running {
 		want = agentGreeting
 	}
-	began := time.Now()
 	got := make([]byte, len(want))
 	_, err = io.ReadFull(conn, got)
-	return Reach{TCP: addr, RTT: time.Since(began)}, err == nil && string(got) == want
+	return Reach{TCP: addr, RTT: time.Since(began) / 2}, err == nil && string(got) == want
 }
 
 // A datagram asks the peer To for an answer, or is that answer.
