@@ -73,7 +73,7 @@ func (w *workplace) writeWheel(name string) {
 func TestRunPreparesAHost(t *testing.T) {
 	testkit.Process(t)
 	w := newWorkplace(t)
-	python := testkit.Python(t, "numpy, pip")
+	python := testkit.Python(t, "numpy", "pip")
 	testkit.WriteProgram(t, w.bin+"/nvidia-smi",
 		"#!/bin/sh\necho 0, L4, 23034, 20000; echo 1, L4, 23034, 1; echo 2, L4, 23034, 1\n")
 	w.write(w.home("a")+"/.profile", "unset CUDA_VISIBLE_DEVICES\nexport HF_HOME=/scratch PYTHONPATH=$HOME/clone "+
@@ -88,9 +88,9 @@ func TestRunPreparesAHost(t *testing.T) {
 		return w.start(strings.Fields("--hosts=a --http= --no-boot " + flags + " -- python3 train.py")...)
 	}
 	launch("").finish(exitUsage, `cannot import needed .*--install`, `^gpus +a: 3 x L4 \(22 GiB\); in use: 0$`,
-		`another program uses GPU 0`, `2 of its free GPUs may stay idle`, `PyTorch 2 cannot use its GPUs \(old driver\)`)
+		`another program uses GPU 0`, `2 of its free GPUs may stay idle`)
 	run := launch("--install --peers gpus")
-	run.finish(0, `^installing +a-1: `, `^finished +a-1, a-2$`)
+	run.finish(0, `^installing +a-1: `, `^finished +a-1, a-2$`, `PyTorch 2 cannot use its GPUs \(old driver\)`)
 	if n := strings.Count(run.output(), "\ninstalled "); n != 1 {
 		t.Errorf("it has installed %d times", n)
 	}

@@ -26,7 +26,18 @@ const (
 	installAdvice = "list the package in requirements.txt and add --install"
 )
 
+// check also reports a login that has failed, which may be why a program or a package is missing.
 func (s *server) check(ctx context.Context, script Script) (Report, error) {
+	report, err := s.checkScript(ctx, script)
+	for _, note := range s.login() {
+		if report.Notes = append(report.Notes, note); err != nil {
+			err = fmt.Errorf("%w; %s", err, note)
+		}
+	}
+	return report, err
+}
+
+func (s *server) checkScript(ctx context.Context, script Script) (Report, error) {
 	if len(script.Command) == 0 {
 		return Report{}, errors.New("the command is empty")
 	}
@@ -57,7 +68,7 @@ func (s *server) check(ctx context.Context, script Script) (Report, error) {
 			return Report{}, err
 		}
 	}
-	report.Notes = slices.Concat(s.login(), notes, report.Notes, s.brokenLinks())
+	report.Notes = slices.Concat(notes, report.Notes, s.brokenLinks())
 	if script.GPU != "" {
 		report.Found = append(report.Found, "GPU "+script.GPU)
 	}
