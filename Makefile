@@ -53,7 +53,7 @@ race: ## run the short tests in random order with the race detector
 .PHONY: networks
 networks: ## test agents behind routers and on lossy links, in network namespaces (needs Linux and root)
 	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m -skip Launcher ./internal/test/netlab
-	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m -run Launcher ./internal/test/netlab
+	$(GO) test -tags netns -vet=off -count 1 -parallel 4 -timeout 5m -run Launcher ./internal/test/netlab
 
 .PHONY: nat-bench
 nat-bench: ## measure paths, throughput and recovery times behind routers (needs Linux and root)
