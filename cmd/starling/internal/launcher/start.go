@@ -131,9 +131,6 @@ func (s *startup) retire(ctx context.Context) error {
 	if s.retired, err = s.stopPeers(ctx, s.last, gone); err != nil && ctx.Err() == nil {
 		s.Say("warning", "a peer of run %s could not be stopped: %v", s.last.Name, err)
 	}
-	if !s.resumes() {
-		s.freeMemory(ctx, s.last, s.retired)
-	}
 	return ctx.Err()
 }
 
@@ -177,6 +174,9 @@ func (s *startup) start(ctx context.Context) error {
 		s.run.Ended = !s.resumes()
 		s.run.Stopped = len(s.idle) == len(s.all) // or the next start would fetch what they had finished before
 		return errors.Join(err, s.save(s.run))
+	}
+	if !s.resumes() { // only now, because a start that fails must leave the last run's model
+		s.freeMemory(ctx, s.last, s.retired)
 	}
 	s.announce()
 	return nil
