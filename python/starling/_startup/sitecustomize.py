@@ -28,7 +28,7 @@ PATCHES = {
     "accelerate": ["prepared.attach", "folders.accelerate"],
     "huggingface_hub.hf_api": ["hub.restrict"],
     "wandb": ["loggers.wandb"],
-    "mlflow.tracking._tracking_service.client": ["loggers.mlflow"],
+    "mlflow.tracking._tracking_service.client": ["loggers.mlflow", "experiments.mlflow"],
     "mlflow.models.model": ["loggers.mlflow_models"],
     "torch.utils.tensorboard.writer": ["folders.tensorboard"],
     "tensorboardX.writer": ["folders.tensorboard"],
