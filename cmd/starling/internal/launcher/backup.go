@@ -53,8 +53,8 @@ func furthest(views []View) View {
 	return slices.MaxFunc(append([]View{{}}, views...), func(a, b View) int { return a.Saved.Compare(b.Saved) })
 }
 
-// BackUp copies the most trained checkpoint of an unfinished run to this machine, unless it is here already.
-func (l *Launcher) BackUp(ctx context.Context, r *Run, views []View) {
+// backUp copies the most trained checkpoint of an unfinished run to this machine, unless it is here already.
+func (l *Launcher) backUp(ctx context.Context, r *Run, views []View) {
 	from := furthest(views)
 	if !r.backsUp() || from.Complete() || from.Saved.Compare(l.backupView(ctx, r).Saved) <= 0 {
 		return
@@ -69,8 +69,11 @@ func (l *Launcher) BackUp(ctx context.Context, r *Run, views []View) {
 // keepBackup copies new checkpoints until ctx ends. Of several launchers, one does so.
 func (f *follower) keepBackup(ctx context.Context) {
 	unlock, ok := f.tryLock("backup.lock", 0)
-	if !ok {
-		return
+	for !ok { // the other launcher may detach
+		if !sleep(ctx, time.Second) {
+			return
+		}
+		unlock, ok = f.tryLock("backup.lock", 0)
 	}
 	defer unlock()
 	l := f.separate()

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 )
 
@@ -107,7 +108,7 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted)
 		return err
 	}
 	if !want.OnePeer && count(views, host.Finished) == 0 {
-		l.BackUp(ctx, r, views)
+		l.backUp(ctx, r, views)
 	}
 	ranked := rank(views)
 	isUnfinished := count(views, host.Finished) == 0 || len(ranked) == 0
@@ -163,7 +164,7 @@ func (l *Launcher) export(
 	}
 	if kept := l.backupView(ctx, r).Saved; kept.Hash != from.Saved.Hash || kept.Steps != from.Saved.Steps {
 		if !from.Saved.InMemory {
-			if err = l.with(ctx, r, from.Peer, exportAt); err == nil || !lacksRoom.MatchString(err.Error()) {
+			if err = l.with(ctx, r, from.Peer, exportAt); !hostLacksRoom(err) {
 				return written, model, err
 			}
 		}
@@ -178,6 +179,11 @@ func (l *Launcher) export(
 
 // lacksRoom matches the system's words for a full disk in the error of a host.
 var lacksRoom = regexp.MustCompile(`no space left|quota exceeded`)
+
+// hostLacksRoom tells a host's full disk, whose error arrives as text, from that of this machine.
+func hostLacksRoom(err error) bool {
+	return err != nil && !disk.Full(err) && lacksRoom.MatchString(err.Error())
+}
 
 func (l *Launcher) noModel(r *Run, views []View) error {
 	var errs []error

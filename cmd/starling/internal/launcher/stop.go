@@ -19,7 +19,7 @@ func (l *Launcher) Stop(ctx context.Context, r *Run) error {
 		r.Peers = stored.Peers // another command may have added some
 	}
 	views, err := l.stopPeers(ctx, r, r.Peers)
-	l.BackUp(ctx, r, views)
+	l.backUp(ctx, r, views)
 	if err != nil {
 		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
 	}
