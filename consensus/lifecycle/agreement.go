@@ -139,7 +139,7 @@ func (a *agreement) handle(m *Machine, ev consensus.Event) bool {
 	case consensus.Received:
 		f, ok := e.Message.(consensus.Fragment)
 		if ok && f.Index >= 0 && f.Index < a.parts.layout.Count && m.job.Linked(e.From) {
-			return a.serve(m, e.From, f) || a.receivePart(m, e.From, f)
+			return a.serve(m, e.From, f) || a.receivePart(m, e.From, f) || a.hearAnnouncement(e.From, f)
 		}
 	}
 	return false

@@ -21,6 +21,11 @@ type download struct {
 	largest int  // bytes of a part that has arrived
 	moving  bool // a part has arrived since the last retry
 
+	// See relay.go.
+	order        []int // of the requests
+	stripe       int   // the first ones, which no neighbour is expected to pass on
+	failedRelays map[consensus.Peer]bool
+
 	// The state completing uses these, and no parts.
 	hasBuffers bool           // the driver has fetched them
 	movedAt    consensus.Time // when they were requested, or bytes last arrived
@@ -28,7 +33,9 @@ type download struct {
 
 type wantedPart struct {
 	state partState
-	patch []byte // an earlier one, of which some groups did not decode
+	from  consensus.Peer // of which it was last requested
+	relay consensus.Peer // that has announced it, if any
+	patch []byte         // an earlier one, of which some groups did not decode
 }
 
 type partState int
@@ -44,7 +51,10 @@ const (
 const copyWindow = 8 << 20
 
 func newDownload(record *protocol.Final) *download {
-	return &download{record: record, parts: make([]wantedPart, len(record.Parts)), moving: true}
+	return &download{
+		record: record, parts: make([]wantedPart, len(record.Parts)), moving: true,
+		failedRelays: map[consensus.Peer]bool{},
+	}
 }
 
 func (d *download) complete() bool { return d.written == len(d.parts) }
@@ -72,31 +82,58 @@ func (a *agreement) requestParts(m *Machine, retrying bool) {
 	if donor == "" {
 		return
 	}
+	if d.order == nil {
+		d.assignStripe(m)
+	}
 	stalled := retrying && !d.moving
-	again := stalled || donor != d.donor
-	d.donor = donor
+	open := d.reopenRequests(donor, stalled)
 	d.moving = d.moving && !retrying
 	window := max(copyWindow/cmp.Or(d.largest, 4*a.parts.layout.Size), 2)
-	for index := range min(d.written+window, len(d.parts)) {
+	narrow := min(max(len(d.parts)/relayWindows, 1), window)
+	for k, index := range d.order {
 		p := &d.parts[index]
-		if again && p.state == requested {
-			p.state = unrequested
+		switch {
+		case p.state != unrequested:
+			continue
+		case p.relay != "" && open[p.relay] < 2*narrow:
+			p.from = p.relay
+		case open[donor] < narrow || k < d.stripe && open[donor] < window:
+			p.from = donor
+		default:
+			continue
 		}
-		if p.state == unrequested {
-			p.state = requested
-			m.sendFragment(donor, consensus.Fragment{Kind: protocol.FragmentFetch, ID: d.record.Hash, Index: index})
+		p.state = requested
+		open[p.from]++
+		m.sendFragment(p.from, consensus.Fragment{Kind: protocol.FragmentFetch, ID: d.record.Hash, Index: index})
+	}
+}
+
+// reopenRequests marks the requests that must be repeated, and counts the others by neighbour.
+func (d *download) reopenRequests(donor consensus.Peer, stalled bool) map[consensus.Peer]int {
+	awaitsDonor := slices.ContainsFunc(d.parts, func(p wantedPart) bool { return p.state == requested && p.from == donor })
+	open := map[consensus.Peer]int{}
+	for i := range d.parts {
+		switch p := &d.parts[i]; {
+		case p.state == unrequested || p.state == written:
+		case p.state == requested && (donor != d.donor || stalled && (p.from == donor || !awaitsDonor)):
+			p.state = unrequested
+			p.relay = ""
+		default:
+			open[p.from]++
 		}
 	}
+	d.donor = donor
+	return open
 }
 
 // receivePart reports whether a message is a part that the peer has requested.
 func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fragment) bool {
 	d := a.download
-	if a.state != fetching || f.Kind != protocol.FragmentPart || from != d.donor || f.ID != d.record.Hash {
+	if a.state != fetching || f.Kind != protocol.FragmentPart || f.ID != d.record.Hash {
 		return false
 	}
 	p := &d.parts[f.Index]
-	if p.state != requested {
+	if p.state != requested || from != p.from {
 		return false
 	}
 	p.state = arrived
@@ -114,7 +151,8 @@ func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fra
 		switch {
 		case out.Fault != 0:
 			*p = wantedPart{}
-			a.refused[from] = true
+			a.refused[from] = a.refused[from] || from == d.donor // a relay with narrower types stores other values
+			d.dropRelay(from)
 			m.emit(consensus.Ignored{From: from, Reason: protocol.ReasonMalformed})
 		case out.Data != nil:
 			p.state = requested
@@ -122,6 +160,7 @@ func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fra
 		default:
 			*p = wantedPart{state: written}
 			d.written++
+			a.announcePart(m, f.Index, from)
 			m.ending.progressed(m.now)
 		}
 	})
@@ -156,7 +195,7 @@ func (a *agreement) serve(m *Machine, to consensus.Peer, f consensus.Fragment) b
 		m.sendFragment(to, consensus.Fragment{Kind: protocol.FragmentCancel, Index: f.Index})
 		return true
 	case joins:
-	case a.held == nil || f.ID != a.held.Hash:
+	case !a.hasPart(f.ID, f.Index):
 		return false
 	case f.Kind == protocol.FragmentFetch:
 		task.Compact = a.parts.rounded
