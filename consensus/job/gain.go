@@ -84,7 +84,8 @@ func (j *Job) ExchangeWorth() float64 {
 		return 0
 	}
 	peers, interval := j.peers(), j.interval()
-	return j.gainWith(peers, interval/2)/j.gainWith(peers, interval) - 1
+	bound := max(min(j.stableGain(), cmp.Or(j.coveringGain(), maxBound)), 1) // which more exchanges do not raise
+	return min(j.gainWith(peers, interval/2), bound)/min(j.gainWith(peers, interval), bound) - 1
 }
 
 // sharedGain returns the mean of the allowed gains in the neighbourhood, weighted by speed. Unequal gains would

@@ -72,8 +72,11 @@ func (j *Job) startingGain() float64 {
 	if j.Shares() {
 		return maxBound
 	}
-	return 1 + j.position/(startSteps*j.stride())
+	return MaxGainAt(j.position / j.stride())
 }
+
+// MaxGainAt returns the bound on the gain after the given steps of the script.
+func MaxGainAt(steps float64) float64 { return 1 + steps/startSteps }
 
 // Limited reports whether training tolerates hardly more than the script's own learning rate.
 func (j *Job) Limited() bool {

@@ -32,7 +32,7 @@ func costlyExchanges(t *testing.T, change func(*run)) (r *run, sooner, paused fl
 
 func TestTurnsTakeMoreTimeOnlyIfTheGainRepaysIt(t *testing.T) {
 	r, sooner, paused := costlyExchanges(t, func(*run) {})
-	if sooner < 2.2 || paused < 0.05 || paused > 0.1 { // 1.84 times with pauses of 0.025
+	if sooner < 2.55 || paused < 0.1 || paused > 0.2 { // 1.84 times with pauses of 0.025
 		t.Errorf("the run ends %.2f times sooner, and pauses for %.3f of the time", sooner, paused)
 	}
 	lone := newRun(t, "trickle", costlyTotal, equal(1), func(r *run) { r.config.Params = costlyStart })

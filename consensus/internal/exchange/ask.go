@@ -1,7 +1,6 @@
 package exchange
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/internal/health"
@@ -86,12 +85,19 @@ func (m *Machine) turnIsNear(n *neighbour) bool {
 
 // partnerFor returns the ready neighbour that has gone longest without an exchange of a fragment, or nil. Ties are
 // broken at random: with one order for all fragments, a fragment can keep meeting the same neighbour.
-func (m *Machine) partnerFor(index int, except []*neighbour) (best *neighbour) {
-	first := m.random.IntN(max(len(m.neighbours), 1))
-	for i := range m.neighbours {
-		n := m.neighbours[(first+i)%len(m.neighbours)]
-		if (best == nil || n.met[index] < best.met[index]) && !slices.Contains(except, n) && m.ready(n) &&
-			m.mayRepeat(n, index) {
+func (m *Machine) partnerFor(index int, except []*neighbour) *neighbour {
+	return m.partnerAmong(m.readyNeighbours(), index, except)
+}
+
+func (m *Machine) readyNeighbours() []*neighbour {
+	return slices.DeleteFunc(slices.Clone(m.neighbours), func(n *neighbour) bool { return !m.ready(n) })
+}
+
+func (m *Machine) partnerAmong(ready []*neighbour, index int, except []*neighbour) (best *neighbour) {
+	first := m.random.IntN(max(len(ready), 1))
+	for i := range ready {
+		n := ready[(first+i)%len(ready)]
+		if (best == nil || n.met[index] < best.met[index]) && !slices.Contains(except, n) && m.mayRepeat(n, index) {
 			best = n
 		}
 	}
@@ -100,46 +106,67 @@ func (m *Machine) partnerFor(index int, except []*neighbour) (best *neighbour) {
 
 // planAsks encodes the fragments that are most overdue, as many as the links and the time budget allow.
 func (m *Machine) planAsks() {
-	if m.batchIsFull() || m.shares() {
+	if m.shares() || !m.mayAsk() {
 		return
 	}
-	type candidate struct {
-		index int
-		due   float64
+	room := m.roomForAsks()
+	if room <= 0 {
+		return
 	}
-	var free []candidate
-	room := 0
-	for _, n := range m.neighbours {
-		room = max(room, m.maxAsks(m.slowness(n)))
-	}
-	for i, f := range m.fragments {
-		if f.ask != nil {
-			room--
-		} else if f.promised == 0 && !m.held(i) && !m.averaged(&m.fragments[i]) && !m.yields(i) {
-			if n := m.partnerFor(i, m.justAnswered(i)); n != nil {
-				age := float64(m.now-f.last) + float64(m.now-n.met[i])/float64(len(m.neighbours))
-				if n.retried[i] { // before its sample is stale
-					age += float64(4 * float64(m.now))
-				}
-				free = append(free, candidate{i, age * (2 + float64(m.random.Float64()))}) // jitter keeps peers out of step
-			}
-		}
-	}
-	room = min(room, m.layout.Count-m.queued(protocol.FragmentAsk))
-	slices.SortStableFunc(free, func(a, b candidate) int { return cmp.Compare(b.due, a.due) })
-	for _, c := range free {
-		if m.batchIsFull() {
+	for due := m.overdue(); room > 0 && m.mayAsk(); {
+		index := slices.Index(due, slices.Max(due))
+		if due[index] < 0 {
 			return
 		}
-		n := m.partnerFor(c.index, m.justAnswered(c.index))
+		due[index] = -1
+		n := m.partnerFor(index, m.justAnswered(index))
 		if n == nil {
 			continue
 		}
-		if room--; room < 0 || m.phase == protocol.PhaseTraining && !m.budget.takeAsk() {
-			return
+		if m.phase == protocol.PhaseTraining {
+			m.budget.takeAsk()
 		}
-		m.beginAsk(&ask{index: c.index, to: n}, m.classOf(n))
+		room--
+		m.beginAsk(&ask{index: index, to: n}, m.classOf(n))
 	}
+}
+
+func (m *Machine) mayAsk() bool {
+	affordable := m.phase != protocol.PhaseTraining || m.budget.asks >= 1
+	return affordable && !m.batchIsFull() && slices.ContainsFunc(m.neighbours, m.ready)
+}
+
+// roomForAsks returns the number of further asks that may be open.
+func (m *Machine) roomForAsks() (room int) {
+	for _, n := range m.neighbours {
+		room = max(room, m.maxAsks(m.slowness(n)))
+	}
+	for i := range m.fragments {
+		if m.fragments[i].ask != nil {
+			room--
+		}
+	}
+	return min(room, m.layout.Count-m.queued(protocol.FragmentAsk))
+}
+
+// overdue returns the priority of an ask about each fragment. It is negative if there can be none now.
+func (m *Machine) overdue() []float64 {
+	due := slices.Repeat([]float64{-1}, len(m.fragments))
+	ready := m.readyNeighbours()
+	for i := range m.fragments {
+		f := &m.fragments[i]
+		if f.ask != nil || f.promised > 0 || m.held(i) || m.averaged(f) || m.yields(i) {
+			continue
+		}
+		if n := m.partnerAmong(ready, i, m.justAnswered(i)); n != nil {
+			age := float64(m.now-f.last) + float64(m.now-n.met[i])/float64(len(m.neighbours))
+			if n.retried[i] { // before its sample is stale
+				age += float64(4 * float64(m.now))
+			}
+			due[i] = age * (2 + float64(m.random.Float64())) // jitter keeps peers out of step
+		}
+	}
+	return due
 }
 
 // yields reports, at random, that a fragment is left free for now because a neighbour has long gone without it.
@@ -153,7 +180,7 @@ func (m *Machine) yields(index int) bool {
 
 // justAnswered returns the neighbour whose ask about a fragment is answered in this turn, if any.
 func (m *Machine) justAnswered(index int) []*neighbour {
-	if f := m.fragments[index]; f.answers > 0 && f.last == m.now && m.phase == protocol.PhaseTraining {
+	if f := &m.fragments[index]; f.answers > 0 && f.last == m.now && m.phase == protocol.PhaseTraining {
 		return []*neighbour{m.find(f.partner)}
 	}
 	return nil

@@ -41,9 +41,7 @@ func (m *Machine) allowedPause() protocol.Duration {
 	if m.overlaps() {
 		share = overlappedShare
 	}
-	wanted := m.exchangeCost() * float64(m.layout.Count) / 2 / fragment.WantedPeriod // the peer asks in half of them
-	paid := min(protocol.Duration(wanted), m.blockTime().Times(min(m.worth, fragment.MaxShare)))
-	return max(m.blockTime().Times(share), paid)
+	return m.blockTime().Times(max(share, fragment.BestShare(m.worth)))
 }
 
 // exchangeCost returns the time that turns take for one exchange. Until that is measured, it is the usual time.
@@ -52,7 +50,9 @@ func (m *Machine) exchangeCost() float64 {
 		return b.time / b.tasks * tasksPerExchange
 	}
 	cost := fragment.CopiedCost
-	if m.overlaps() {
+	if m.overlaps() && m.onDevice {
+		cost = fragment.DeviceCost
+	} else if m.overlaps() {
 		cost = fragment.SharedCost
 	}
 	return cost * float64(m.layout.Size) * float64(protocol.Second)

@@ -21,17 +21,24 @@ func TestMessagesAreCompactOnlyWhereTheLinkLimitsAndTheReceiverAcceptsThem(t *te
 		{"fast link", 1e6, ms, false, false},
 		{"distant neighbour", 0, 50 * ms, false, false},
 	} {
-		w := newNetwork(t, "full", 3, learning, func(i int, p *peer) { p.rate, p.released = c.rate, c.released && i == 0 })
-		compact := map[protocol.FragmentKind]bool{}
-		w.latency, w.lose = c.latency, func(_, to *peer, f *protocol.Fragment) bool {
-			compact[f.Kind] = compact[f.Kind] || f.Compact && to == w.peers[0]
-			return false
+		const seeds = 16 // the variance differs by a quarter between them
+		variance := 0.0
+		for seed := range uint64(seeds) {
+			w := newNetwork(t, "full", 3, learning, func(i int, p *peer) {
+				p.rate, p.released, p.setup.Seed = c.rate, c.released && i == 0, seed
+			})
+			compact := map[protocol.FragmentKind]bool{}
+			w.latency, w.lose = c.latency, func(_, to *peer, f *protocol.Fragment) bool {
+				compact[f.Kind] = compact[f.Kind] || f.Compact && to == w.peers[0]
+				return false
+			}
+			w.run(20 * second)
+			if compact[protocol.FragmentAsk] != c.want || compact[protocol.FragmentAnswer] != c.want {
+				t.Errorf("%s: compact messages by kind: %v", c.name, compact)
+			}
+			variance += w.variance() / seeds
 		}
-		w.run(20 * second)
-		if compact[protocol.FragmentAsk] != c.want || compact[protocol.FragmentAnswer] != c.want {
-			t.Errorf("%s: compact messages by kind: %v", c.name, compact)
-		}
-		within(t, c.name+": variance", w.variance(), 0, 0.01)
+		within(t, c.name+": variance", variance, 0, 0.01)
 	}
 }
 
