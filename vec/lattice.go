@@ -1,7 +1,6 @@
 package vec
 
 import (
-	"encoding/binary"
 	"math"
 )
 
@@ -62,13 +61,12 @@ func LatticeAdd(x *[LatticeValues]float32, diff *[LatticeBytes]byte, factor floa
 func (l *Lattice) Decode(x *[LatticeValues]float32, codes *[LatticeBytes]byte, y *[LatticeValues]float32,
 	step float32,
 ) LatticeStats {
-	for w := range uint(latticeWords) {
-		from, to, word := lane(y, w), lane(x, w), binary.LittleEndian.Uint32(codes[4*w:])
-		for j := range uint(8) {
-			own := math.Float32bits(float32(from[8*j]/step) + roundShift)
-			to[8*j] = (math.Float32frombits(own+uint32(lowNibble(word>>(4*j)-own))) - roundShift) * step
-		}
+	shift := float32(roundShift * step)
+	for i, v := range y {
+		x[i] = float32(v+shift) - shift
 	}
-	var unused nibbles
-	return l.Encode(&unused, x, 1/step)
+	var diff nibbles
+	l.diff(&diff, codes, x, 1/step) // x is on the lattice, so no difference is below a step
+	addNibbles(x, &diff, step)
+	return l.Encode(&diff, x, 1/step)
 }

@@ -2,7 +2,6 @@ package fragment
 
 import (
 	"math"
-	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -60,45 +59,6 @@ func (s *runner) move(t protocol.Task, x []float32, sign float32) protocol.Outco
 	}
 	s.renewBaseline(t, x)
 	return out
-}
-
-// laterMove is a move that waits for the end of a block.
-type laterMove struct{ groups []groupMove }
-
-type groupMove struct {
-	index  int32
-	factor float32
-	diff   [vec.LatticeBytes]byte
-}
-
-// postpone keeps a share of the differences in s.records for OpMove.
-func (s *runner) postpone(index int, share float32) {
-	m := &laterMove{}
-	if n := len(s.spare) - 1; n >= 0 {
-		m, s.spare = s.spare[n], s.spare[:n]
-	}
-	s.moves[index], m.groups = m, slices.Grow(m.groups[:0], len(s.records))
-	for g, r := range s.records {
-		if r.tag == tagDiff && share != 0 {
-			m.groups = append(m.groups, groupMove{int32(g), share * r.scale.step(), *nibbles(r.body)})
-		}
-	}
-}
-
-// apply moves x. m is nil if the driver has replaced the store since the move was determined.
-func (m *laterMove) apply(s *runner, x []float32) protocol.Outcome {
-	if m == nil || len(m.groups) == 0 {
-		return protocol.Outcome{}
-	}
-	for i := range m.groups {
-		g := &m.groups[i]
-		group := s.group(x, int(g.index))
-		if vec.LatticeAdd(group, &g.diff, g.factor); group == &s.padded {
-			copy(x[int(g.index)*vec.LatticeValues:], group[:])
-		}
-	}
-	m.groups = m.groups[:0]
-	return protocol.Outcome{Share: 1}
 }
 
 // clip returns the factor on a difference of the given length.

@@ -3,6 +3,7 @@ package fragment
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -21,24 +22,25 @@ func (s *runner) read(t protocol.Task, x []float32) protocol.Outcome {
 }
 
 func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
-	part, missing := t.Data, []byte(nil)
+	var part []float32
+	var missing []byte
 	if t.Compact {
 		part, missing = s.expandPatch(t.Data, s.patchBase(t, x))
+	} else if len(t.Data) == 4*len(x) {
+		part = appendDecoded(nil, t.Data)
 	}
-	peak := peakOf(part)
+	peak := vec.Peak(part)
 	switch {
-	case len(part) != 4*len(x) || !(peak <= math.MaxFloat32):
+	case part == nil || !(peak <= math.MaxFloat32):
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	case t.Limit > 0 && float64(peak) > t.Limit && float64(peak) > t.Limit*float64(vec.Peak(x)):
 		return protocol.Outcome{Fault: protocol.FaultExploded}
 	case t.Expect != nil && missing != nil:
 		return protocol.Outcome{Data: missing}
-	case t.Expect != nil && hashOfPart(part) != t.Expect.Hash:
+	case t.Expect != nil && Hash(part) != t.Expect.Hash:
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
-	for i := range x {
-		x[i] = floatAt(part, i)
-	}
+	copy(x, part)
 	s.peaks[t.Index] = max(peak, 1)
 	s.baselines[t.Index] = baseline{}
 	for class := range s.scales {
@@ -56,20 +58,15 @@ func (s *runner) patchBase(t protocol.Task, x []float32) []float32 {
 	if part == nil {
 		return x
 	}
-	base := make([]float32, len(x))
-	for i := range base {
-		base[i] = floatAt(part, i)
-	}
-	return base
+	return part
 }
 
-// hashOfPart is Hash for encoded values.
-func hashOfPart(data []byte) uint64 {
-	sum := uint64(hashOffset)
+func appendDecoded(x []float32, data []byte) []float32 {
+	x = slices.Grow(x, len(data)/4)
 	for ; len(data) >= 4; data = data[4:] {
-		sum = (sum ^ uint64(binary.LittleEndian.Uint32(data))) * hashPrime
+		x = append(x, floatAt(data, 0))
 	}
-	return sum
+	return x
 }
 
 func appendFloats(data []byte, x []float32) []byte {

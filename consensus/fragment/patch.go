@@ -22,6 +22,8 @@ const (
 	scalesPerOctave = 4
 	// roundingOctaves bounds the step to which a group is rounded: its largest magnitude has at least 2^8 steps.
 	roundingOctaves = 8
+	// roundShift rounds a magnitude below 2^22 to an integer, and ties to even, when it is added in float32.
+	roundShift = 3 << 22
 )
 
 var patchSizes = sizesOf(askBytes, 0, exactBytes, -1, -1)
@@ -42,8 +44,9 @@ func (s *runner) round(t protocol.Task, x []float32) protocol.Outcome {
 		if c = scale(min(wanted+scalesPerOctave-1, coarsest) &^ (scalesPerOctave - 1)); c == 0 {
 			continue
 		}
+		shift := float32(roundShift * c.step())
 		for i, v := range group {
-			group[i] = float32(float32(math.RoundToEven(float64(v/c.step())))*c.step()) + 0 // no negative zero
+			group[i] = float32(v+shift) - shift // never a negative zero
 		}
 	}
 	return protocol.Outcome{Share: 1}
@@ -87,19 +90,19 @@ func (s *runner) readPatch(t protocol.Task, x []float32) protocol.Outcome {
 	return protocol.Outcome{Data: data}
 }
 
-// expandPatch returns x with a patch applied, as a part, or nil if the patch is malformed. missing has a bit for each
-// group that did not decode, and is nil if all did.
-func (s *runner) expandPatch(patch []byte, x []float32) (part, missing []byte) {
+// expandPatch returns a copy of x with a patch applied, or nil if the patch is malformed. missing has a bit for
+// each group that did not decode, and is nil if all did.
+func (s *runner) expandPatch(patch []byte, x []float32) (patched []float32, missing []byte) {
 	if !s.split(patch, groupsIn(len(x)), patchSizes) {
 		return nil, nil
 	}
-	part = make([]byte, 0, len(s.records)*exactBytes)
+	patched = make([]float32, 0, len(s.records)*vec.LatticeValues)
 	for g, r := range s.records {
 		group := s.group(x, g)
 		switch c := scale(r.tag); {
 		case r.tag == tagKeep:
 		case r.tag == tagExact:
-			part = append(part, r.body...)
+			patched = appendDecoded(patched, r.body)
 			continue
 		case c%scalesPerOctave != 0:
 			return nil, nil
@@ -114,7 +117,7 @@ func (s *runner) expandPatch(patch []byte, x []float32) (part, missing []byte) {
 			}
 			missing[g/8] |= 1 << (g % 8)
 		}
-		part = appendFloats(part, group[:])
+		patched = append(patched, group[:]...)
 	}
-	return part[:4*len(x)], missing
+	return patched[:len(x)], missing
 }

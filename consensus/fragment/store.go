@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Parameters gives access to a model's parameter vector, one range at a time.
@@ -51,8 +52,8 @@ type Store struct {
 	asks      []lastAsk                      // by fragment
 	peaks     []float32                      // by fragment: the largest magnitude, at least 1; 0: not read yet
 	baselines []baseline                     // by fragment
-	moves     []*laterMove                   // by fragment; nil: there is none
-	spare     []*laterMove                   // for reuse
+	moves     []vec.LatticeMove              // by fragment; nil: there is none
+	spare     []vec.LatticeMove              // for reuse
 	overlaps  bool                           // of the current Access
 	access    uint64                         // calls of Run
 	peak      float32                        // the largest of peaks at the start of Run
@@ -64,7 +65,7 @@ func NewStore(params int) *Store {
 	l := NewLayout(params)
 	s := &Store{
 		layout: l, asks: make([]lastAsk, l.Count), peaks: make([]float32, l.Count), baselines: make([]baseline, l.Count),
-		moves: make([]*laterMove, l.Count),
+		moves: make([]vec.LatticeMove, l.Count),
 	}
 	for class := range s.scales {
 		s.scales[class] = make([]scale, groupsIn(params))
@@ -73,12 +74,24 @@ func NewStore(params int) *Store {
 }
 
 // Run carries out the tasks as if in order. It opens each fragment once, in the order of their first tasks. It returns
-// only errors of p: invalid data become a Fault.
+// only errors of p: invalid data become a Fault. During a block, the tasks that an error has prevented have FaultBusy.
 func (s *Store) Run(p Parameters, access protocol.Access) (protocol.Accessed, error) {
 	done := protocol.Accessed{Number: access.Number, Outcomes: make([]protocol.Outcome, len(access.Tasks))}
 	s.access++
 	s.peak, s.overlaps = slices.Max(s.peaks), access.Overlaps
-	for visits := visitsOf(access.Tasks); len(visits) > 0; {
+	if s.overlaps {
+		for i := range done.Outcomes {
+			done.Outcomes[i].Fault = protocol.FaultBusy
+		}
+	}
+	visits := visitsOf(access.Tasks)
+	if adder, ok := p.(Adder); ok && !s.overlaps {
+		var err error
+		if visits, err = s.addMoves(adder, visits, access.Tasks, done.Outcomes); err != nil {
+			return done, err
+		}
+	}
+	for len(visits) > 0 {
 		n, err := s.open(p, visits)
 		if err == nil {
 			s.runTogether(visits[:n], access.Tasks, done.Outcomes)
@@ -155,8 +168,8 @@ func (s *Store) runTogether(visits []visit, tasks []protocol.Task, outcomes []pr
 
 func (s *Store) commit(p Parameters, visits []visit) error {
 	for _, v := range visits {
-		if m := s.moves[v.index]; m != nil && len(m.groups) == 0 && !s.overlaps {
-			s.moves[v.index], s.spare = nil, append(s.spare, m)
+		if len(s.moves[v.index]) == 0 {
+			s.dropMove(v.index)
 		}
 		if !v.changed {
 			continue

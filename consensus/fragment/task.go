@@ -46,7 +46,7 @@ func (s *runner) dispatch(t protocol.Task, x []float32) protocol.Outcome {
 	case protocol.OpRead:
 		return s.read(t, x)
 	case protocol.OpMove:
-		return s.moves[t.Index].apply(s, x)
+		return s.moveLater(t.Index, x)
 	case protocol.OpRound:
 		return s.round(t, x)
 	case protocol.OpWrite:

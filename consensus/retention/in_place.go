@@ -65,6 +65,24 @@ func (w watched) Commit(lo int, x []float32) error {
 	return w.p.Commit(lo, x)
 }
 
+// Add takes the values before the move from the Open during the block. The rest of that block counts as later training.
+func (w watched) Add(lo, hi int, m vec.LatticeMove) (bool, error) {
+	adder, ok := w.p.(fragment.Adder)
+	s := &w.samples[lo/w.layout.Size]
+	if !ok || w.capture || len(s.opened) == 0 {
+		return false, nil
+	}
+	added, err := adder.Add(lo, hi, m)
+	if added && len(m) > 0 {
+		w.after = w.after[:0]
+		for i, v := range s.opened {
+			w.after = append(w.after, v+m.At(i*strideOf(hi-lo)))
+		}
+		s.record(s.opened, w.after, w.steps)
+	}
+	return added, err
+}
+
 // Reset discards the samples and the anchor. It must be called when the parameters are replaced, and at the end.
 func (g *InPlace) Reset() {
 	clear(g.samples)

@@ -162,3 +162,37 @@ func TestAnAnchorThatCannotBeWrittenIsReportedOnce(t *testing.T) {
 		t.Errorf("got %v after two steps", s.x[0])
 	}
 }
+
+// onDevice is a vector that adds moves itself.
+type onDevice struct{ fragment.Vector }
+
+func (d onDevice) Add(lo, hi int, m vec.LatticeMove) (bool, error) {
+	for i := lo; i < hi; i++ {
+		d.Vector[i] += m.At(i - lo)
+	}
+	return true, nil
+}
+
+func TestAMoveOnADeviceCountsAsAnExchange(t *testing.T) {
+	s := newSurvivor(t, nil, make([]float32, vec.LatticeValues))
+	back := vec.LatticeMove{{Factor: -0.75}}
+	copy(back[0].Diff[:], slices.Repeat([]byte{0x11}, vec.LatticeBytes))
+	p := watched{p: onDevice{s.x}, InPlace: s.inPlace}
+	for range 2 * driftSamples {
+		_, err := p.Open(0, len(s.x))
+		check(t, err)
+		for i := range s.x {
+			s.x[i]++
+		}
+		s.stepped()
+		_, err = p.Add(0, len(s.x), back)
+		check(t, err)
+	}
+	if got := *s.inPlace.survival(); got < 0.249 || got > 0.251 {
+		t.Errorf("%v of the updates survives, want a quarter", got)
+	}
+	p.capture = true
+	if added, _ := p.Add(0, len(s.x), back); added {
+		t.Error("a fragment that the anchor needs was moved without being read")
+	}
+}

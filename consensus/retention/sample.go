@@ -25,9 +25,13 @@ const (
 	minExchanges = 4
 )
 
-// pick appends evenly spaced values of x to dst. The stride is odd, so that they come from different columns.
+// strideOf returns the distance between the samples of some values. It is odd, so that they come from different
+// columns.
+func strideOf(values int) int { return (values / sampleValues) | 1 }
+
+// pick appends the samples of x to dst.
 func pick(dst, x []float32) []float32 {
-	for i := 0; i < len(x); i += (len(x) / sampleValues) | 1 {
+	for i := 0; i < len(x); i += strideOf(len(x)) {
 		dst = append(dst, x[i])
 	}
 	return dst

@@ -243,6 +243,10 @@ var python = []Entry{
 		"Keep num_workers the same across restarts.",
 	},
 	{
+		"the model cannot be read during a step", "The script has moved or freed a tensor, or the device has refused.",
+		"Training continues, and the agent reads the model between steps.",
+	},
+	{
 		"parameters go through the socket", "The script and the agent cannot share memory.",
 		"Run both as the same user, in the same container.",
 	},

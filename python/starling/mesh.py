@@ -211,6 +211,7 @@ class Mesh:
         self.session.decision.enforce()
         if closed or self.session.forked:
             return  # the connection of a fork is that of its parent
+        self.connection.close_reader()
         self.session.generators.restore()
         if self.session.fingerprints is not None:
             self.session.fingerprints.batches.close()

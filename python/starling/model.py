@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from . import plain
+from ._agent.reader import Access
 from ._agent.spans import Span, pairs
 from ._agent.stream import Stream
 from .link import Link, Refused
@@ -140,6 +141,10 @@ class Model(ABC):
         """Bring what the agent has changed to the loop."""
         self.copy_in((now, place) for _, now, place in self._apart())
 
+    def background_access(self) -> Access | None:
+        """Return the means to read the tensors during a step, if there are any."""
+        return None
+
     def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
         """Copy the spans of one message to the slot."""
         for span in spans:
@@ -237,6 +242,9 @@ class Arrays(Model):
 
     def copies(self) -> list[str]:
         return copies_of(self.tensors, self._policies)
+
+    def background_access(self) -> Access | None:
+        return Access(self._tensor_of, self._slot_view) if type(self) is Arrays else None  # a subclass may copy otherwise
 
     def view(self, memory: Any, offset: int, tensor: Tensor) -> NDArray[Any]:
         like = self._arrays[tensor.name]

@@ -16,9 +16,11 @@ import torch
 from torch import nn
 
 from ._agent import facts as words
+from ._agent.reader import Access
 from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
+from ._devices import streams
 from ._devices.transfers import Transfers, is_queued
 from ._torch import (
     advice,
@@ -436,6 +438,12 @@ class Module(Model):
 
     def copy(self, to: torch.Tensor, value: torch.Tensor) -> None:
         elements.copy(to, value)
+
+    def background_access(self) -> Access | None:
+        if type(self) is not Module:  # a subclass may copy otherwise
+            return None
+        averaged = [self.read(i) for i, t in enumerate(self.tensors) if t.policy == "average"]
+        return streams.access_to(averaged, self._tensor_of, self._slot_view)
 
     def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
         self.copy_out((place, view) for view, place in self._pairs(spans, slot))

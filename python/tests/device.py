@@ -8,6 +8,7 @@ It follows the rules of real accelerators that the CPU does not have:
 - The host waits for that work whenever it reads a value or copies, except from pinned memory with non_blocking.
   counted() lists these waits.
 - While one thread is in blocked(), as in a collective of NCCL, the waits of other threads do not end.
+- Copies inside torch.gpu.stream wait for nothing.
 - Inside metal(), it has no pinned memory, and a copy to the host needs an address that is a multiple of 4.
 
 The CPU's kernels do the arithmetic. PyTorch 2.10 and later have the hook that this needs; see AVAILABLE.
@@ -35,7 +36,7 @@ CALLERS = {"step_and_mix", "record"}
 
 
 class Stream:
-    """The one queue of the device."""
+    """The default queue of the device."""
 
     def __init__(self):
         self.idle_at = 0.0
@@ -43,6 +44,8 @@ class Stream:
         self.counters = []
 
     def wait(self):
+        if getattr(backend.thread, "has_own_stream", False):
+            return
         if self.counters:
             frames = [f for f in traceback.extract_stack() if pathlib.Path(f.filename).is_relative_to(PACKAGE)]
             if frames and frames[-1].name not in CALLERS:
@@ -59,6 +62,21 @@ class Backend:
     def __init__(self):
         self.generator = torch.Generator()
         self.metal = self.capturing = False
+        self.thread = threading.local()
+
+    class GPUGraph:
+        def capture_begin(self):
+            pass
+
+    Stream = set_device = staticmethod(lambda device: device)
+
+    @contextmanager
+    def stream(self, _):
+        self.thread.has_own_stream = True
+        try:
+            yield
+        finally:
+            self.thread.has_own_stream = False
 
     is_available = is_initialized = staticmethod(lambda: True)
     _is_in_bad_fork = staticmethod(lambda: False)

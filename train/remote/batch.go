@@ -13,18 +13,22 @@ type batch struct {
 	upcoming []vec.Range
 	held     map[vec.Range][]tensor.Span
 	changed  map[vec.Range]bool
+	add      Message // its records are in the slot, which then holds no range
 }
 
 func (b *batch) holds(r vec.Range) bool { return b.held[r] != nil }
 
-// Batch runs use, which calls Open and Commit, and no other method. ranges lists what it will open, in order. A client
-// with a slot then gets one read and one write for as many of them as the slot holds. If two different ranges overlap,
-// one must not be opened after the other has been committed.
+// Batch runs use, which calls Open, Commit and Add, and no other method. ranges lists what it will open, in order.
+// A client with a slot then gets one read and one write for as many of them as the slot holds. If two different ranges
+// overlap, one must not be opened after the other has been committed.
 func (t *Trainer) Batch(ranges []vec.Range, use func() error) error {
 	if t.slot == nil {
 		return use()
 	}
-	t.batch = batch{upcoming: ranges, held: map[vec.Range][]tensor.Span{}, changed: map[vec.Range]bool{}}
+	t.batch = batch{
+		upcoming: slices.Clone(ranges),
+		held:     map[vec.Range][]tensor.Span{}, changed: map[vec.Range]bool{},
+	}
 	err := use()
 	if err == nil {
 		err = t.flush()
@@ -83,7 +87,7 @@ func (t *Trainer) hold(ranges []vec.Range) error {
 	return nil
 }
 
-// flush writes the held ranges that have changed, and drops all.
+// flush empties the slot. It sends the moves in it, or the held ranges that have changed.
 func (t *Trainer) flush() error {
 	var spans []tensor.Span
 	for r := range t.batch.changed {
@@ -92,7 +96,7 @@ func (t *Trainer) flush() error {
 	clear(t.batch.held)
 	clear(t.batch.changed)
 	if len(spans) == 0 {
-		return nil
+		return t.sendAdd()
 	}
 	slices.SortFunc(spans, func(a, b tensor.Span) int { return cmp.Compare(a.At, b.At) })
 	return t.store(spans)

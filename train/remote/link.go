@@ -28,7 +28,11 @@ type link struct {
 	spooled   *os.File             // that state; it belongs to the goroutine that calls next
 	stopped   atomic.Bool          // the client was sent stop, so its state is not needed
 
-	late late // it belongs to the goroutine that calls next
+	reader atomic.Pointer[link] // see reader.go
+
+	// These belong to the goroutine that calls next.
+	late       late
+	duringStep bool
 
 	mu        sync.Mutex
 	streaming bool      // a message is being written without the lock
@@ -217,7 +221,9 @@ func (l *link) await(work <-chan func()) (m Message, open bool) {
 		case m, open = <-l.messages:
 			return m, open
 		case do := <-work:
+			l.duringStep = true
 			do()
+			l.duringStep = false
 		}
 	}
 }

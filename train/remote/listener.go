@@ -32,6 +32,8 @@ type Config struct {
 	// InPlace reports whether a model with that many parameters is trained in place, through Trainer.Open and Commit.
 	// It is called in another goroutine. Nil means never.
 	InPlace func(params int) bool
+	// Overlaps reports whether the agent would read such a model during steps. nil means that it never does.
+	Overlaps func(params int) bool
 	// Spool is a directory for a large state that a trainer sends with its Bye. If it is empty, that state is held in
 	// memory.
 	Spool string
@@ -209,6 +211,10 @@ func (l *Listener) receive(conn net.Conn) error {
 		}
 		return nil // a probe, as from checkIdle
 	}
+	if m.Kind == "reader" {
+		l.attachReader(link, m)
+		return nil
+	}
 	t := &Trainer{link: link, hello: m}
 	if err = l.welcome(t); err != nil {
 		return errors.Join(err, t.Release())
@@ -240,6 +246,7 @@ func (l *Listener) welcome(t *Trainer) error {
 	}
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	welcome.Sharing = l.config.Sharing
+	welcome.Reader = t.hello.Reader
 	if t.slot != nil {
 		welcome.Bytes, welcome.Offsets = t.slot.size, nil
 	}
@@ -290,6 +297,8 @@ func (l *Listener) admit(t *Trainer) error {
 	if l.config.InPlace != nil && l.config.InPlace(t.layout.Params) {
 		t.inPlace = m.InPlace
 	}
+	overlaps := t.inPlace && l.config.Overlaps != nil && l.config.Overlaps(t.layout.Params)
+	m.Reader = m.Reader && overlaps && m.Parameters == Copied
 	return l.allocate(t)
 }
 

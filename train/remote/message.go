@@ -67,6 +67,7 @@ type Message struct {
 	Path    string  `json:"path,omitempty"`
 
 	InPlace bool          `json:"in_place,omitempty"` // attach: the client supports it; welcome: it is in use
+	Reader  bool          `json:"reader,omitempty"`   // likewise, for a reader and the message add
 	Resumed *uint64       `json:"resumed,omitempty"`  // attach: the client's last step on an earlier connection
 	Last    bool          `json:"last,omitempty"`
 	Abort   bool          `json:"abort,omitempty"`

@@ -84,7 +84,12 @@ func (s *slot) read(spans []tensor.Span, data []byte) error {
 	if s.shared == nil {
 		return s.link.askInto(request, &sink{kind: "given", size: request.Bytes, w: bytes.NewBuffer(data[:0])})
 	}
-	err := s.link.askInto(request, &sink{kind: "given"})
+	var err error
+	if s.link.duringStep {
+		err = s.link.askReader(request)
+	} else {
+		err = s.link.askInto(request, &sink{kind: "given"})
+	}
 	if !s.isShared(data) {
 		copy(data, s.shared)
 	}

@@ -74,11 +74,14 @@ func (t *Trainer) Next() (Step, error) { return t.NextWhile(nil) }
 
 // Readable reports whether Open works during a step. The values are then the trainer's own, which it may be changing.
 func (t *Trainer) Readable() bool {
+	if t.hello.Reader {
+		return t.link.hasReader()
+	}
 	return t.inPlace && t.hello.Parameters == Shared && !t.Asynchronous()
 }
 
-// NextWhile is Next, and calls the functions that work delivers while it waits. They may call Readable, and Open if
-// that reports true.
+// NextWhile is Next, and calls the functions that work delivers while it waits. They may call Readable and, if that
+// reports true, Open, Gather and Batch.
 func (t *Trainer) NextWhile(work <-chan func()) (Step, error) {
 	m, done, err := t.link.next(work)
 	if m.Kind == "bye" {

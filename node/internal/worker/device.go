@@ -91,3 +91,18 @@ func (w watched) Commit(lo int, x []float32) error {
 	}
 	return nil
 }
+
+func (w watched) Add(lo, hi int, m vec.LatticeMove) (bool, error) {
+	added, err := w.Trainer.Add(lo, hi, m)
+	rest := w.device.sampled
+	if !added || rest == nil {
+		return added, err
+	}
+	for _, r := range w.device.sample {
+		for i := max(r.Lo, lo); i < min(r.Hi, hi); i++ {
+			rest[i-r.Lo] += m.At(i - lo)
+		}
+		rest = rest[r.Hi-r.Lo:]
+	}
+	return true, nil
+}

@@ -102,6 +102,7 @@ func OpenExternal(
 	if listen.Result, err = spool.TempPath(); err != nil {
 		return nil, err
 	}
+	listen.Overlaps = isLarge
 	listener, err := remote.Open(listen)
 	if err != nil {
 		return nil, err

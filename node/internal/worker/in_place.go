@@ -33,6 +33,7 @@ type inPlace struct {
 	swaps     swapWatch
 	overhead  overhead
 	large     bool // only then do tasks run during blocks
+	accessed  bool // a turn has had tasks since the last block
 }
 
 // Errors of State for a model that is trained in place.
@@ -56,10 +57,12 @@ type Outcome struct {
 func newInPlace(e *External) *inPlace {
 	m := e.model
 	return &inPlace{
-		External: e, store: e.newStore(), swaps: newSwapWatch(m.Params), large: fragment.NewLayout(m.Params).Large(),
+		External: e, store: e.newStore(), swaps: newSwapWatch(m.Params), large: isLarge(m.Params),
 		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: e.spool}),
 	}
 }
+
+func isLarge(params int) bool { return fragment.NewLayout(params).Large() }
 
 // newStore returns a store that uses all cores, which are free because the trainer waits for the end of a turn.
 func (e *External) newStore() *fragment.Store {
@@ -213,9 +216,10 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		}
 		if r.Steps == 0 {
 			before = p.gather(job.Sample)
-			if p.large {
+			if p.large && (p.accessed || !p.trainer.Asynchronous()) { // only an exchange justifies waiting for a device
 				p.swaps.beginBlock(p.trainer)
 			}
+			p.accessed = false
 		}
 		p.device.beforeStep(p.trainer, &r)
 		untouched := !p.stale && !p.warmedUp && r.Steps == 0
@@ -288,6 +292,7 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 	began := time.Now()
 	_, before := p.trainer.Waits()
 	p.stale = true
+	p.accessed = true
 	done, err := p.run(a)
 	if overwrites {
 		p.retention.Reset()
@@ -301,11 +306,23 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 
 // run carries out the tasks of a turn, with as few requests to the trainer as possible.
 func (p *inPlace) run(a consensus.Access) (done consensus.Accessed, err error) {
-	err = p.trainer.Batch(slices.Concat(p.device.sample, p.rangesOf(a.Tasks)), func() (err error) {
-		if err = p.device.readSample(p.trainer); err == nil {
-			done, err = p.store.Run(p.retention.Watch(p.device.watch(p.trainer), a.Anchoring), a)
-		}
+	ranges := p.rangesOf(a.Tasks)
+	readSample := func() error { return p.device.readSample(p.trainer) }
+	runTasks := func() (err error) {
+		done, err = p.store.Run(p.retention.Watch(p.device.watch(p.trainer), a.Anchoring), a)
 		return err
+	}
+	if len(a.Tasks) > 0 && a.Tasks[0].Op == protocol.OpMove { // the trainer may add these without a read
+		if err = p.trainer.Batch(p.device.sample, readSample); err == nil {
+			err = p.trainer.Batch(ranges, runTasks)
+		}
+		return done, err
+	}
+	err = p.trainer.Batch(slices.Concat(p.device.sample, ranges), func() error {
+		if err := readSample(); err != nil {
+			return err
+		}
+		return runTasks()
 	})
 	return done, err
 }

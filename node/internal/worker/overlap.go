@@ -24,15 +24,17 @@ func (e *External) Overlap(w *Worker, a consensus.Access) <-chan consensus.Acces
 }
 
 func (p *inPlace) overlap(a consensus.Access) consensus.Accessed {
-	if p.trainer == nil || !p.trainer.Readable() || p.lost || p.diverged.Load() {
+	if p.trainer == nil || !p.trainer.Readable() || !p.swaps.watching() || p.lost || p.diverged.Load() {
 		return busy(a)
 	}
 	p.swaps.observe(p.trainer)
-	done, err := p.store.Run(p.trainer, a)
+	var done consensus.Accessed
+	// After an error, the remaining tasks have FaultBusy. If the trainer has gone, the turn reports that.
+	_ = p.trainer.Batch(p.rangesOf(a.Tasks), func() (err error) {
+		done, err = p.store.Run(p.retention.Watch(p.trainer, protocol.Anchoring{}), a)
+		return err
+	})
 	p.swaps.observe(p.trainer)
-	if err != nil { // the turn reports it
-		return busy(a)
-	}
 	return done
 }
 

@@ -16,7 +16,7 @@ type swapWatch struct {
 }
 
 const (
-	swapRanges, swapValues = 64, 8
+	swapRanges, swapValues = 32, 16
 	// swapRatio allows for optimizers that change a parameter in several passes.
 	swapRatio = 3
 )
@@ -34,6 +34,9 @@ func (w *swapWatch) beginBlock(t *remote.Trainer) {
 		w.before, _ = t.Gather(nil, w.sample) // the trainer's next step reports an error
 	}
 }
+
+// watching reports whether the block in flight began with a sample.
+func (w *swapWatch) watching() bool { return w.before != nil }
 
 // observe records the sample during a block.
 func (w *swapWatch) observe(t *remote.Trainer) { w.furthest = max(w.furthest, w.distance(t)) }

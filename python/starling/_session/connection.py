@@ -10,6 +10,7 @@ from contextlib import closing, suppress
 from typing import Any
 
 from .._agent import installation
+from .._agent.reader import Reader
 from .._agent.spans import spans_of
 from .._agent.stream import CHUNK, Stream
 from ..link import MAX_BLOB, VERSION, Link, Refused
@@ -36,6 +37,7 @@ class Connection:
         self.resting = False  # the run's clock has ended the conversation, and another step would attach again
         self._model, self._parameters = session.model, parameters
         self._newest: Link | None = None  # also while it attaches
+        self._reader: Reader | None = None
         self._trains = self._closing = self._has_last_turn = self._takes_late_loss = False
 
     @property
@@ -60,6 +62,9 @@ class Connection:
         if self._trains:
             hello["resumed"] = mesh.steps
         in_place = parameters == "shared" or self._model.supports_spans
+        access = self._model.background_access() if parameters == "copied" else None
+        if access is not None:
+            hello["reader"] = True
         link = self._newest = Link.connect(self.session.socket, silence)
         link.send("attach", version=VERSION, parameters=parameters, tensors=tensors, in_place=in_place, **hello)
         try:
@@ -93,16 +98,24 @@ class Connection:
         self._takes_late_loss = welcome.get("asynchronous", False)
         offsets = welcome.get("offsets", ())  # none if the memory is a slot; give and take then copy nothing
         self._model.settle(self._memory, offsets, live=parameters == "shared")
+        if access is not None and welcome.get("reader"):
+            self._reader = Reader(self.session.socket, access, self._memory)
         self.send_step(link, 0, None)
         self.listen(link)
         self.link = link
 
     def drop(self) -> None:
         """Close the link without a goodbye."""
+        self.close_reader()
         if self.link is not None:
             self.link.close()
         self.link = None
         self.session.clock.detach()
+
+    def close_reader(self) -> None:
+        """End the thread that reads the model during steps, if there is one."""
+        if self._reader is not None:
+            self._reader.close()
 
     def rest(self, link: Link) -> None:
         """Say goodbye when the run has finished. The session stays open for a further loop of the script."""
@@ -115,6 +128,8 @@ class Connection:
 
     def send_step(self, link: Link, steps: int, loss: Any, **fields: float) -> None:
         """Give the turn to the agent."""
+        if self._reader is not None:
+            self._reader.before_turn()
         if self._mode == "shared" or self.in_place:
             self._model.give()
         if link is self.link:
@@ -162,6 +177,9 @@ class Connection:
                     self.load_buffers(blob, body.get("name", ""))
             elif kind in ("read", "write"):
                 self._transfer(link, body, blob)
+            elif kind == "add" and self._reader is not None:
+                self._reader.access.add(spans_of(body), memoryview(self._memory)[: body["bytes"]])
+                link.send("taken")
             elif kind not in ("wait", "restore"):
                 raise Refused("message", f"the agent says {kind!r}: upgrade this package")
 
@@ -186,6 +204,8 @@ class Connection:
     def _transfer(self, link: Link, body: dict[str, Any], blob: bytes) -> None:
         """Answer a read or write message."""
         if body["kind"] == "read":
+            if self._reader is not None:
+                self._reader.expected = True
             self._model.read_spans(spans_of(body), self._memory)
             self._send_given(link, memoryview(self._memory)[: body["bytes"]] if self._mode == "sent" else b"")
         else:
