@@ -76,11 +76,17 @@ func (m *Machine) ready(n *neighbour) bool {
 // turnIsNear reports whether n is not faster than this peer and is about to end its block. An earlier ask would grow
 // stale, and would keep the fragment from other neighbours. That matters less the rarer exchanges are.
 func (m *Machine) turnIsNear(n *neighbour) bool {
-	if m.stepTime.Mean == 0 || n.stepTime == 0 || m.slowerThan(n) {
+	if m.stepTime.Mean == 0 || n.stepTime == 0 || m.slowerThan(n) || m.isLate(n) {
 		return false
 	}
 	lead := max(m.blockTime().Times(1.5)+2*n.rtt, m.period/3)
 	return float64(m.now.Sub(n.blockBegan)+lead) >= 0.9*m.slowness(n)*float64(m.blockTime())
+}
+
+// isLate reports whether the block of n has taken twice its usual time, as in an evaluation. Its end is then unknown,
+// and an ask would keep its fragment from all other neighbours. A status reports a new block within RepeatInterval.
+func (m *Machine) isLate(n *neighbour) bool {
+	return m.now.Sub(n.blockBegan) > m.blockTime().Times(2*m.slowness(n))+health.RepeatInterval
 }
 
 // partnerFor returns the ready neighbour that has gone longest without an exchange of a fragment, or nil. Ties are
