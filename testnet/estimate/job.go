@@ -23,6 +23,8 @@ type Job struct {
 	Shared bool
 	// MicroBatches is the number that the script accumulates in a step; 0: one.
 	MicroBatches int
+
+	freeCopies bool // see limit
 }
 
 // Machine is one of those.
@@ -40,6 +42,8 @@ type Forecast struct {
 	Speedup  float64 `json:"speedup"`  // over the fastest machine alone
 	// Portion is the micro-batches of the fastest machine if the peers share each batch, and 0 if they use the gain.
 	Portion int `json:"portion,omitempty"`
+	// Limit is what costs most of the speed-up: links, copies, length or updates.
+	Limit string `json:"limit"`
 }
 
 // These constants summarise docs/BENCHMARKS.md. The first three are of a typical model, and cannot be known for
@@ -53,8 +57,10 @@ const (
 	fastBytes, slowBytes = 4.1 / 8, 2.4 / 8
 	// linkShare is the part of a link's rate that exchanges use.
 	linkShare = 0.85
-	// These are the fewest steps in which a peer exchanges its model.
-	sharedPeriod, copiedPeriod = 1.2, 2
+	// These are the fewest steps in which a peer exchanges its model, with and without tasks during its steps.
+	overlappedPeriod, turnPeriod = 1.2, 2
+	// relayCopies is the time of each further hop of a final model in fragments, in copies of it.
+	relayCopies = 3
 	// saveCost is the seconds for each parameter that the last checkpoint pauses the script.
 	saveCost = 30e-9
 )
@@ -79,13 +85,18 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 			return nil, err
 		}
 		j.Machines = machines[:size]
-		f, shares := j.forecastShared()
-		if !shares {
-			f = j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0)))
-		}
+		f := j.forecastOn(graph)
+		f.Limit = j.limit(graph, f)
 		all = append(all, f)
 	}
 	return all, nil
+}
+
+func (j Job) forecastOn(graph *topology.Graph) Forecast {
+	if f, shares := j.forecastShared(); shares {
+		return f
+	}
+	return j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0)))
 }
 
 func (j Job) fragmented() bool {
@@ -108,45 +119,67 @@ func (j Job) exchange(m Machine) float64 {
 	return j.send(m, fastBytes) / linkShare
 }
 
+// costs returns the seconds for which an exchange of the model pauses a script, and the least seconds that it takes.
+func (j Job) costs() (pause, least float64) {
+	fastest, values := j.Machines[0].Step, j.copiedValues()
+	switch large := fragment.NewLayout(j.Params).Large(); {
+	case j.Shared:
+		return fragment.SharedCost * values, overlappedPeriod * fastest
+	case large:
+		return fragment.DeviceCost * values, max(overlappedPeriod*fastest, fragment.CopiedCost*values)
+	}
+	return fragment.CopiedCost * values, turnPeriod * fastest
+}
+
 // interval returns the steps of the fastest machine in which m is averaged once, and the share by which its turns
-// lengthen its steps.
-func (j Job) interval(m Machine, degree float64) (steps, pause float64) {
+// lengthen its steps. gain maps an interval to the gain.
+func (j Job) interval(m Machine, degree float64, gain func(float64) float64) (steps, pause float64) {
 	fastest := j.Machines[0].Step
 	if !j.fragmented() { // the estimates also age while they are sent
 		return max(m.Step, 2*j.send(m, degree)) / fastest, fragment.PauseShare
 	}
-	cost, least := fragment.CopiedCost*float64(j.Params), copiedPeriod*fastest
-	if j.Shared {
-		cost, least = fragment.SharedCost*float64(j.Params), sharedPeriod*fastest
+	const rounds = 8 // in which the share converges
+	cost, least := j.costs()
+	share, period := fragment.PauseShare, 0.0
+	for range rounds {
+		affordable := min(cost/share, fragment.MaxPeriod/2*m.Step) // the neighbours ask as often
+		period = max(j.exchange(m), affordable, least, m.Step/2)
+		steps = 2 * period / fastest // an exchange moves half of the way
+		best := max(fragment.BestShare(gain(steps/2)/gain(steps)-1), fragment.PauseShare)
+		share = math.Sqrt(share * best)
 	}
-	hurried := max(cost/fragment.MaxShare, fragment.WantedPeriod*m.Step)
-	affordable := min(cost/fragment.PauseShare, hurried, fragment.MaxPeriod/2*m.Step) // the neighbours ask as often
-	period := max(j.exchange(m), affordable, least, m.Step/2)
-	return 2 * period / fastest, max(cost/period, fragment.PauseShare) // an exchange moves half of the way
+	return steps, max(cost/period, fragment.PauseShare)
 }
 
 // forecast follows the run's clock through a schedule that decays linearly. j.Machines are sorted.
 func (j Job) forecast(degree, hops float64) Forecast {
 	f, fastest := Forecast{Peers: len(j.Machines)}, j.Machines[0].Step
-	speed, intervals := 0.0, make([]float64, f.Peers)
-	for i, m := range j.Machines {
-		intervals[i], _ = j.interval(m, degree)
-		speed, f.Interval = speed+fastest/m.Step, f.Interval+intervals[i]*fastest/m.Step
+	speed := 0.0
+	for _, m := range j.Machines {
+		speed += fastest / m.Step
 	}
-	f.Interval /= speed
-
-	const stages = 1000
-	steps := 0.0
-	for stage := range stages {
+	const stages = 200
+	var steps, position float64
+	for stage := 1.0; stage <= stages; stage++ {
+		length := float64(j.Steps)*stage*stage/(stages*stages) - position // short where the gain changes fast
+		middle := position + length/2
 		similarity := lateSimilarity + (firstSimilarity-lateSimilarity)*math.Exp(-steps/similaritySteps)
-		gain := 0.0
-		for i, m := range j.Machines {
-			gain += job.GainAt(speed, intervals[i], similarity, 1-(float64(stage)+0.5)/stages) * fastest / m.Step / speed
+		gainAt := func(interval float64) float64 {
+			return job.GainAt(speed, interval, similarity, 1-middle/float64(j.Steps))
 		}
-		steps += float64(j.Steps) / stages / gain
+		gain := 0.0
+		for _, m := range j.Machines {
+			interval, _ := j.interval(m, degree, gainAt)
+			weight := fastest / m.Step / speed
+			gain += weight * gainAt(interval)
+			f.Interval += weight * interval * length / float64(j.Steps)
+		}
+		_, pause := j.interval(j.Machines[0], degree, gainAt)
+		taken := length / min(gain, job.MaxGainAt(middle))
+		position += length
+		steps += taken
+		f.Training += taken * fastest * (1 + pause)
 	}
-	_, pause := j.interval(j.Machines[0], degree)
-	f.Training = min(steps+f.Interval, float64(j.Steps)) * fastest * (1 + pause) // the first interval has no gain
 	f.Ending = j.ending(f.Training, degree, hops)
 	f.Speedup = float64(j.Steps) * fastest / (f.Training + f.Ending)
 	return f
@@ -159,8 +192,10 @@ func (j Job) ending(training, degree, hops float64) (seconds float64) {
 		own := j.send(m, 4*(degree+copies))
 		if j.fragmented() { // see the final average in package exchange, and the patches in package lifecycle
 			round := j.exchange(m)
-			average := min(max(fragment.FinalShare*training, 5, fragment.MinFinals*round), fragment.FinalExchanges*round) + round
-			own = average + min(j.send(m, 4*copies), max(j.send(m, fastBytes*copies), 2))
+			wanted := max(fragment.FinalShare*training, 5, fragment.MinFinals*round)
+			average := min(wanted, fragment.FinalExchanges*round) + round/4 // some fragments get one more exchange
+			relayed := 1 + relayCopies*(hops-1)
+			own = average + min(j.send(m, 4*relayed), max(j.send(m, fastBytes*relayed), 2))
 		}
 		seconds = max(seconds, own+m.Step)
 	}

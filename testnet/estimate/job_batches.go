@@ -63,5 +63,5 @@ func (j Job) average(m Machine) float64 {
 	if peers > 1<<exchanges {
 		exchanges += 2
 	}
-	return float64(exchanges) * (j.exchange(m) + fragment.CopiedCost*float64(j.Params))
+	return float64(exchanges) * (j.exchange(m) + fragment.CopiedCost*j.copiedValues())
 }

@@ -21,10 +21,11 @@ func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 	alone := forecasts[0].Speedup * (forecasts[0].Training + forecasts[0].Ending)
 	fmt.Fprintf(&text, "%d steps take %s on the fastest machine alone\n", j.Steps, clock(alone))
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "peers\tsteps per exchange\ttraining\tending\tspeed-up\t")
+	fmt.Fprintln(table, "peers\tsteps per exchange\ttraining\tending\tspeed-up\tlimit\t")
 	best := Forecast{Peers: 1, Speedup: 1}
 	for _, f := range forecasts {
 		fmt.Fprintf(table, "%d\t%.1f\t%s\t%s\t%.1fx\t", f.Peers, f.Interval, clock(f.Training), clock(f.Ending), f.Speedup)
+		fmt.Fprintf(table, "%s\t", f.Limit)
 		if f.Portion > 0 {
 			fmt.Fprintf(table, "  each takes up to %d of %d micro-batches", f.Portion, j.MicroBatches)
 		}
@@ -55,11 +56,7 @@ func byPeers(a, b Forecast) int { return a.Peers - b.Peers }
 
 // linkAdvice says what links without a limit would gain, if that is worthwhile.
 func (j Job) linkAdvice(f Forecast) string {
-	j.Machines = slices.Clone(j.Machines)
-	for i := range j.Machines {
-		j.Machines[i].Rate = 0
-	}
-	ideal, err := j.Forecasts([]int{f.Peers})
+	ideal, err := j.withFreeLinks().Forecasts([]int{f.Peers})
 	if err != nil || ideal[0].Speedup < worthwhile*f.Speedup {
 		return ""
 	}

@@ -19,7 +19,8 @@ func speedupOf(t *testing.T, j Job) float64 {
 	return f[0].Speedup
 }
 
-// The speed-ups are those of real agents in docs/BENCHMARKS.md.
+// The speed-ups are those of real agents in docs/BENCHMARKS.md. Those of distilgpt2 end at the agreement, because its
+// four peers saved to one disk.
 func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 	const distilgpt2, lora, transformer = 81_912_576, 589_824, 70_000
 	uneven := []Machine{{Step: 2.5}, {Step: 0.25}, {Step: 0.5}, {Step: 0.25}}
@@ -27,16 +28,16 @@ func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 		job      Job
 		measured float64
 	}{
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true, 1}, 1.58},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true, 1}, 1.99},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true, 1}, 2.39},
-		{Job{lora, 1024, equalMachines(2, 2, 0), true, 1}, 1.82},
-		{Job{lora, 1024, equalMachines(4, 2, 0), true, 1}, 3.03},
-		{Job{lora, 1024, equalMachines(8, 2, 0), true, 1}, 4.22},
-		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true, 1}, 1.74},
-		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true, 1}, 2.91},
-		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true, 1}, 4.25},
-		{Job{transformer, 2048, uneven, true, 1}, 2.00},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true, 1, false}, 1.84},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true, 1, false}, 2.02},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true, 1, false}, 2.40},
+		{Job{lora, 1024, equalMachines(2, 2, 0), true, 1, false}, 1.82},
+		{Job{lora, 1024, equalMachines(4, 2, 0), true, 1, false}, 3.03},
+		{Job{lora, 1024, equalMachines(8, 2, 0), true, 1, false}, 4.22},
+		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true, 1, false}, 1.74},
+		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true, 1, false}, 2.91},
+		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true, 1, false}, 4.25},
+		{Job{transformer, 2048, uneven, true, 1, false}, 2.00},
 	} {
 		got := speedupOf(t, c.job)
 		if t.Logf("%v: %.2fx for %.2fx", c.job, got, c.measured); math.Abs(got/c.measured-1) > 0.2 {
@@ -56,6 +57,19 @@ func TestAForecastNeverFavoursSlowerLinksNorExceedsTheCombinedSpeed(t *testing.T
 				}
 				last = got
 			}
+		}
+	}
+}
+
+func TestAForecastNamesItsLimit(t *testing.T) {
+	for want, j := range map[string]Job{
+		"links":   {Params: 124e6, Steps: 5000, Machines: equalMachines(4, 0.5, 100)},
+		"copies":  {Params: 1e9, Steps: 50_000, Machines: equalMachines(4, 0.5, 0)},
+		"length":  {Params: 82e6, Steps: 256, Machines: equalMachines(4, 2.5, 1000)},
+		"updates": {Params: 1e5, Steps: 50_000, Machines: equalMachines(4, 0.5, 1000)},
+	} {
+		if f, err := j.Forecasts([]int{4}); err != nil || f[0].Limit != want {
+			t.Errorf("%+v, %v; want the limit %s", f, err, want)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (n *Network) access(p *peer, a consensus.Access) {
 		if size > len(n.zeros) {
 			n.zeros = make([]byte, size)
 		}
-		out := protocol.Outcome{Share: t.Share, Decoded: 1, Distance: 1, Norm: 1}
+		out := protocol.Outcome{Share: t.Share, Rest: 1 - t.Share, Decoded: 1, Distance: 1, Norm: 1}
 		if size > 0 {
 			out.Data = n.zeros[:size]
 		}

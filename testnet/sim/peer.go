@@ -187,6 +187,8 @@ func (n *Network) finishBlock(p *peer) {
 				vec.Axpy(done.Params, 1, t.Drift)
 			}
 		}
+	} else if n.config.DryBlock != nil {
+		n.config.DryBlock(t, &done)
 	}
 	n.step(p, done)
 }

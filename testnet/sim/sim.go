@@ -38,6 +38,8 @@ type Config struct {
 	// DryParams, instead of Params, is the size of a model whose fragments are timed but not computed. It needs recipe
 	// trickle and peers without trainers.
 	DryParams int
+	// DryBlock, if set, adds to the result of a block what a trainer would have reported, for the peers without one.
+	DryBlock func(consensus.Train, *consensus.Trained)
 	// MixCost is the time to mix four replicas, as a multiple of Peer.Step.
 	MixCost float64
 	// Silence is the failure detection timeout. The default is 3 s.

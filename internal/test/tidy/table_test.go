@@ -202,6 +202,13 @@ var baseRules = map[string]importRule{
 		},
 		why: "settings are read by agents and testnets, which may not know each other",
 	},
+	"scripts/curve": {
+		may: []string{
+			"consensus", "consensus/fragment", "consensus/lifecycle", "consensus/protocol", "internal/seed",
+			"testnet/estimate", "testnet/sim", "topology",
+		},
+		why: "it drives the simulator without a model",
+	},
 	"scripts/compare": {
 		may: []string{"testnet"}, others: []string{"gonum.org/v1/plot"}, why: "tables are built from the output of runs",
 	},
