@@ -1,4 +1,4 @@
-"""Measure how much sooner four peers fine-tune all of distilgpt2 on ordinary links, beside DDP and DiLoCo.
+"""Measure how much sooner four peers fine-tune all of distilgpt2 on ordinary links, beside other systems.
 
 make build && python3 -m benchmarks.links [--before OLDER_STARLING]
 
@@ -6,6 +6,7 @@ Starling runs in real time with real agents and paced steps, from the first step
 baselines train unpaced in one process, and stop exactly at one machine's loss. Their time is computed from the pace and
 an ideal ring all-reduce of 16-bit values, which DDP overlaps completely with its steps. DDP takes its best learning
 rate. DiLoCo's learning rate and outer optimizer are tuned on the first seed, and its rounds for each link.
+PowerSGD has twice the script's rate. benchmarks.collectives measures the time of their steps on real links.
 
 Needs Linux, Go, PyTorch, transformers, peft, two cores and 12 GB of memory. It takes about four hours, and resumes
 where it stopped.
@@ -22,12 +23,20 @@ from typing import NamedTuple
 
 from benchmarks import ROOT
 from benchmarks.common import agents
-from benchmarks.speedup.compare import DDP_RATES, Run, ddp, reach_again
-from benchmarks.speedup.plan import TASKS, Trial
+from benchmarks.speedup.compare import DDP_RATES, Run, ddp, reach, reach_again
+from benchmarks.speedup.plan import TASKS, UNCOMPRESSED_STEPS, Trial
 from benchmarks.speedup.runs import Runs
 
 PEERS, PARAMETERS = 4, 81_912_576
-SYSTEMS = {"starling": "Starling", "before": "Starling, before", "ddp": "DDP", "diloco": "DiLoCo"}
+SYSTEMS = {
+    "starling": "Starling",
+    "before": "Starling, before",
+    "ddp": "DDP",
+    "powersgd": "PowerSGD",
+    "diloco": "DiLoCo",
+}
+POWER_RANK = 4
+POWER_VALUES = 126_545 * POWER_RANK + 61_440  # the rows and columns of all matrices, and the vectors
 ROUNDS = (1, 2, 4, 16)  # of DiLoCo
 OUTER = ((1, 0), (1, 0.5), (0.7, 0.9))  # its outer learning rate and Nesterov momentum
 
@@ -53,7 +62,7 @@ def starling(run: Run, lone: Trial, mbit: float, options: argparse.Namespace, be
     result = run(mesh._replace(mbit=mbit, before=before))
     if not result.identical:
         raise agents.Failed(f"the peers of seed {lone.seed} at {mbit:g} Mbit/s ended with different models")
-    note = f"ending {result.ending:.0f} s, {result.late:.0%} late"
+    note = f"ending {result.ending:.0f} s with {result.saving:.0f} s of saving, {result.late:.0%} late"
     return Row(result.seconds, fmean(result.steps), result.loss - run(lone).loss, result.sent, note)
 
 
@@ -61,6 +70,16 @@ def data_parallel(run: Run, lone: Trial, mbit: float, pace: float) -> Row:
     result, (size, seconds) = ddp(run, lone, PEERS, [factor * lone.lr for factor in DDP_RATES]), all_reduce(mbit)
     steps = result.steps[0]
     return Row(steps * max(pace, seconds), steps, result.loss - run(lone).loss, steps * size, "")
+
+
+def power_sgd(run: Run, lone: Trial, mbit: float, pace: float) -> Row:
+    """Its first steps are those of DDP. Later ones send their factors in float32, and compress in no time."""
+    first = lone._replace(steps=lone.steps // PEERS, peers=PEERS, lr=2 * lone.lr, rank=POWER_RANK)
+    result, (size, seconds) = reach(run, run(lone).loss, first, lone.steps), all_reduce(mbit)
+    compressed, ratio = result.steps[0] - UNCOMPRESSED_STEPS, 2 * POWER_VALUES / PARAMETERS
+    total = UNCOMPRESSED_STEPS * max(pace, seconds) + compressed * max(pace, ratio * seconds)
+    sent = (UNCOMPRESSED_STEPS + compressed * ratio) * size
+    return Row(total, result.steps[0], result.loss - run(lone).loss, sent, f"rank {POWER_RANK}")
 
 
 def diloco(run: Run, lone: Trial, tuned: Trial, mbit: float, pace: float) -> Row:
@@ -89,6 +108,8 @@ def tune_diloco(run: Run, lone: Trial, mbit: float, pace: float) -> Trial:
 def measure(run: Run, system: str, lones: Sequence[Trial], mbit: float, options: argparse.Namespace) -> list[Row]:
     if system == "ddp":
         return [data_parallel(run, lone, mbit, options.pace) for lone in lones]
+    if system == "powersgd":
+        return [power_sgd(run, lone, mbit, options.pace) for lone in lones]
     if system == "diloco":
         tuned = tune_diloco(run, lones[0], mbit, options.pace)
         return [diloco(run, lone, tuned, mbit, options.pace) for lone in lones]
@@ -111,7 +132,7 @@ def parse() -> argparse.Namespace:
         "python3 -m benchmarks.links", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
-    add("--systems", nargs="+", choices=SYSTEMS, default=["starling", "ddp", "diloco"])
+    add("--systems", nargs="+", choices=SYSTEMS, default=["starling", "ddp", "powersgd", "diloco"])
     add("--before", type=agents.program, help="another build of starling, to compare with")
     add("--mbit", nargs="+", type=float, default=[20, 100, 1000], help="each peer's rate in each direction")
     add("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")

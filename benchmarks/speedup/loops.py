@@ -16,7 +16,7 @@ import starling
 import torch
 
 from benchmarks.common.files import save
-from benchmarks.speedup.plan import ARMS, Result, Trial
+from benchmarks.speedup.plan import ARMS, UNCOMPRESSED_STEPS, Result, Trial
 from benchmarks.speedup.priority import accelerator, when_idle
 from benchmarks.speedup.tasks import Task, load
 
@@ -71,14 +71,30 @@ def diloco(task: Task, trial: Trial, generators: Sequence[torch.Generator]) -> N
             own.data.copy_(p)
 
 
+class PowerSGD:
+    """Replaces the mean gradient by its approximation of a low rank. The method is linear, so one process suffices."""
+
+    def __init__(self, parameters: Sequence[Any], rank: int) -> None:
+        self._matrices = [(p, torch.zeros_like(p), torch.randn(p.shape[1], rank)) for p in parameters if p.dim() == 2]
+
+    def compress(self) -> None:
+        for p, error, right in self._matrices:
+            left = torch.linalg.qr(error.add_(p.grad) @ right).Q
+            torch.mm(error.T, left, out=right)
+            error.sub_(torch.mm(left, right.T, out=p.grad))
+
+
 def unpaced(task: Task, trial: Trial) -> Result:
     """Train alone, or as DDP does on the batches of all peers. BatchNorm then sees them all, as SyncBatchNorm does."""
     generators = [generator(trial, peer) for peer in range(trial.peers)]
     if trial.rounds:
         diloco(task, trial, generators)
     else:
+        power = PowerSGD(task.optimizer.param_groups[0]["params"] if trial.rank else [], trial.rank)
         for step in range(trial.steps):
             compute_gradient(task, trial, step, generators)
+            if step >= UNCOMPRESSED_STEPS:
+                power.compress()
             task.optimizer.step()
     with torch.no_grad():
         return Result(task.held_out_loss(), [trial.steps] * trial.peers, 0)

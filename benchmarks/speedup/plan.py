@@ -51,6 +51,9 @@ def target_of(task: str, arm: str) -> float:
     return 0 if task == "full" and arm.startswith("equal-") else ARMS[arm].target
 
 
+UNCOMPRESSED_STEPS = 2  # the fewest with which PyTorch's PowerSGD hook begins
+
+
 class Trial(NamedTuple):
     """One training run. Without an arm, one process trains unpaced on the batches of all peers."""
 
@@ -68,6 +71,7 @@ class Trial(NamedTuple):
     rounds: int = 0
     outer_lr: float = 1
     momentum: float = 0
+    rank: int = 0  # with it, an unpaced run compresses its gradients as PowerSGD does
 
 
 class Result(NamedTuple):
@@ -80,3 +84,4 @@ class Result(NamedTuple):
     late: float = 0  # fraction of the steps that took longer than their pace
     ending: float = 0  # the part of seconds that follows the last step
     sent: float = 0  # bytes, by the peer that sent most
+    saving: float = 0  # the part of ending that follows the agreement on one model, mostly for the last checkpoint

@@ -8,8 +8,10 @@ import math
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from datetime import datetime
 from pathlib import Path
 
 from benchmarks.common import agents
@@ -32,6 +34,14 @@ def run_unpaced(script: list[str], folder: Path) -> Result:
     return result._replace(loss=finite(result.loss))
 
 
+def last_save(peer: agents.Agent) -> float:
+    """Return the monotonic time at which a peer began its last checkpoint, or infinity."""
+    if not (saves := peer.events("checkpoint")):
+        return math.inf
+    ended = datetime.fromisoformat(saves[-1]["ts"]).timestamp() - time.time() + time.monotonic()
+    return ended - float(saves[-1]["took_s"])
+
+
 def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Namespace) -> Result:
     settings = ["train.goal=sooner", f"train.min_peers={trial.peers}", f"train.recipe={ARMS[trial.arm].recipe}"]
     settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set, *agents.link_limits(trial.mbit)]
@@ -40,6 +50,7 @@ def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Na
     with agents.start(argparse.Namespace(**{**vars(options), "set": settings, "binary": binary}), scripts) as started:
         agents.watch(started, interval=0.5)
         sent = max(sum(event["sent_bytes"] for event in peer.events("window")) for peer in started)
+        agreed = max(map(last_save, started))
     peers = [json.loads(file.read_text()) for file in sorted(folder.glob("result*.json"))]
     if len(peers) < trial.peers:
         raise agents.Failed(f"only {len(peers)} of {trial.peers} peers have a result: see their output with --logs")
@@ -52,6 +63,7 @@ def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Na
         late=sum(peer["late"] for peer in peers) / sum(steps),
         ending=max(peer["ended"] for peer in peers) - max(peer["computed"] for peer in peers),
         sent=sent,
+        saving=max(0, max(peer["ended"] for peer in peers) - agreed),
     )
 
 

@@ -1,0 +1,1 @@
+"""The time of DDP, PowerSGD and DiLoCo on shaped links."""

@@ -1,0 +1,1 @@
+"""What the exchanges of a large model cost, and how well they average, in a run with a clock."""
