@@ -11,10 +11,11 @@ from collections.abc import Callable
 from typing import Any
 
 import torch
-from torch import distributed
 from torch.distributed.algorithms.ddp_comm_hooks import powerSGD_hook
 
 from benchmarks.links import PEERS, POWER_RANK
+
+distributed: Any = torch.distributed  # older versions have no annotations
 
 WIDTH = 768
 BLOCK = [(WIDTH, 3 * WIDTH), (WIDTH, WIDTH), (WIDTH, 4 * WIDTH), (4 * WIDTH, WIDTH), (13 * WIDTH,)]

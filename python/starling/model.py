@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from . import plain
-from ._agent.reader import Access
+from ._agent.access import Access
 from ._agent.spans import Span, pairs
 from ._agent.stream import Stream
 from .link import Link, Refused

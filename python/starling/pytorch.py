@@ -16,7 +16,7 @@ import torch
 from torch import nn
 
 from ._agent import facts as words
-from ._agent.reader import Access
+from ._agent.access import Access
 from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders

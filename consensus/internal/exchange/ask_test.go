@@ -134,3 +134,22 @@ func TestTheWindowOfALargeModelOpensWithinThreeRoundTrips(t *testing.T) {
 	}
 	within(t, "window", n.window, 200, 256)
 }
+
+func TestANeighbourWhoseStepIsLateGetsNoOffer(t *testing.T) {
+	w := newNetwork(t, "full", 3, learning)
+	slow, offers := w.peers[2], 0
+	slow.step = 2 * second
+	w.run(10 * second)
+	slow.pause(15 * second)
+	w.run(6 * second)
+	w.lose = func(_, to *peer, f *protocol.Fragment) bool {
+		if to == slow && f.Kind == protocol.FragmentOffer {
+			offers++
+		}
+		return false
+	}
+	w.run(8 * second)
+	within(t, "offers during the late step", float64(offers), 0, 0)
+	w.run(20 * second)
+	within(t, "offers after it", float64(offers), 1, 1e4)
+}

@@ -9,7 +9,7 @@ from weakref import WeakSet
 
 import torch
 
-from .._agent.reader import Access
+from .._agent.access import Access
 from .._agent.spans import Span, pairs
 from .._hooks.patches import around
 from .transfers import Transfers
@@ -32,7 +32,7 @@ def access_to(tensors: Sequence[torch.Tensor], *finders: Callable[..., Any]) -> 
 class DeviceAccess(Access):
     """The access to tensors on a device with streams.
 
-    Its stream waits for no other: before a step in which the agent reads, it ends its turn with an ordinary read, which
+    Its stream waits for no other: before a step in which it reads, the agent ends its turn with an ordinary read, which
     waits for all earlier moves.
     """
 

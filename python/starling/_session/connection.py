@@ -10,11 +10,11 @@ from contextlib import closing, suppress
 from typing import Any
 
 from .._agent import installation
-from .._agent.reader import Reader
 from .._agent.spans import spans_of
 from .._agent.stream import CHUNK, Stream
 from ..link import MAX_BLOB, VERSION, Link, Refused
 from ..model import Model
+from .reader import Reader
 from .session import Session
 from .stopping import explain
 

@@ -11,7 +11,7 @@ import device
 import starling
 import torch
 from output import show
-from starling._agent.reader import Access
+from starling._agent.access import Access
 from starling.link import Link
 
 sign, where, kind, fate = sys.argv[1:]

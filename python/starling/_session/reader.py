@@ -10,42 +10,14 @@ import logging
 import os
 import socket
 import threading
-from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from typing import Any
 
-from ..link import Link, Refused
-from .spans import Span, pairs, spans_of
+from .._agent.access import Access
+from .._agent.spans import spans_of
+from ..link import Link
 
 log = logging.getLogger("starling")
-
-
-class Access:
-    """Reads the tensors of a model during a step. This base class is for those on the host."""
-
-    def __init__(self, tensor_of: Callable[[Span], Any], place_of: Callable[[Span, Any], Any]) -> None:
-        """tensor_of returns the tensor of a span, and place_of its part of a slot."""
-        self._tensor_of = tensor_of
-        self._place_of = place_of
-
-    def begin(self, stop: Callable[[], None]) -> None:
-        """Prepare for reads. After a call of stop, none is in progress or follows."""
-
-    def read(self, spans: Sequence[Span], slot: Any) -> None:
-        """Copy spans to the slot. Only the reader's thread calls this."""
-        for view, place in self._copies(spans, slot):
-            place[...] = view
-
-    def finish_step(self) -> None:
-        """Wait for the work that the script has queued."""
-
-    def add(self, spans: Sequence[Span], records: Any) -> None:
-        """Answer an add message, given its part of the slot."""
-        raise Refused("message", "the agent says 'add', but the model is on the host: upgrade this package")
-
-    def _copies(self, spans: Sequence[Span], slot: Any) -> Iterator[tuple[Any, Any]]:
-        for span in spans:
-            yield from pairs(self._tensor_of(span), span, self._place_of(span, slot))
 
 
 class Reader:
