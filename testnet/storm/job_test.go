@@ -33,6 +33,7 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		372:  "a peer that had met a finished one waited for train.min_peers",
 		462:  "the low weight of a small portion passed for skew",
 		1318: "a peer that hung just after it had linked kept its weight",
+		768:  "a slow peer fetched one of two lagging fragments before its neighbour left",
 		1441: "repeated asks to a hung peer kept the fragments from all others",
 		3008: "the old loss of a much slower peer passed for skew",
 		3615: "the loss of a replaced model passed for skew",

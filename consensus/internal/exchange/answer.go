@@ -79,7 +79,7 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 		if p.from == n && p.id == f.ID && p.index == f.Index && p.ask.Data == nil {
 			p.ask, m.turn.due = f, true
 			if m.lags(n, m.fragments[f.Index].position, f.Position) {
-				m.catchUpWith(n, f.Index)
+				m.catchUpWith(n, f.Index, f.Position)
 			}
 			return ""
 		}

@@ -257,7 +257,7 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		}
 		hasLagged := f.Share == 1 && m.config.Attackers == 0
 		if hasLagged && f.Position > m.fragments[f.Index].position {
-			m.catchUpWith(n, f.Index)
+			m.catchUpWith(n, f.Index, f.Position)
 		}
 		m.adjustWindow(n, m.now.Sub(a.began), len(f.Data))
 	case f.Kind == protocol.FragmentDecline && (a.stage == offered || a.stage == asked):

@@ -20,20 +20,29 @@ func (m *Machine) lags(n *neighbour, position, other float64) bool {
 	return health.Lags(position, other, m.blockAdvance, blocks*max(1/slowness, 1)*m.blockAdvance)
 }
 
-// catchUpWith requests a fragment from n, unless that is under way or the parts would exceed the window.
-func (m *Machine) catchUpWith(n *neighbour, index int) {
-	open := 0
+// catchUpWith requests a fragment that n has at the given position, and the others that lag that position, as far as
+// the window allows. The clock is the mean of the fragments, so those that stay behind would skip steps if n left.
+func (m *Machine) catchUpWith(n *neighbour, index int, position float64) {
+	room := m.partWindow()
 	for _, other := range m.neighbours {
 		other.expireRequests(m.now)
-		open += len(other.requested)
+		room -= len(other.requested)
 	}
+	wanted := []int{index}
 	for i := range m.fragments {
-		if i != index && m.fragments[i].fetched != nil {
-			open++
+		switch f := &m.fragments[i]; {
+		case i == index:
+		case f.fetched != nil:
+			room--
+		case m.lags(n, f.position, position):
+			wanted = append(wanted, i)
 		}
 	}
-	if open < m.partWindow() && !m.expected(n, index) {
-		m.requestPart(n, index)
+	for _, i := range wanted {
+		if room > 0 && !m.expected(n, i) {
+			m.requestPart(n, i)
+			room--
+		}
 	}
 }
 
