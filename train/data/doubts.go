@@ -17,7 +17,8 @@ func Doubts(sites []Site) []string {
 	sites = inOrder(sites)
 	for _, s := range sites[min(1, len(sites)):] {
 		largest := sites[0]
-		if classes == "" && disjoint(largest.Classes, s.Classes) {
+		severalClasses := min(len(largest.Classes), len(s.Classes)) > 1
+		if classes == "" && severalClasses && disjoint(largest.Classes, s.Classes) {
 			classes = fmt.Sprintf("%s has the classes %s, and %s has only others, %s; if they mean the same, write them alike",
 				largest.Name, table.QuoteSome(largest.Classes), s.Name, table.QuoteSome(s.Classes))
 		}
@@ -45,11 +46,12 @@ func Doubts(sites []Site) []string {
 	return doubts
 }
 
-// disjoint reports whether two lists of several names have none in common, apart from the missing value.
+// disjoint reports whether two lists both have names and none in common, apart from the missing value.
 func disjoint(a, b []string) bool {
 	known := bySpelling(b)
 	common := func(name string) bool { return name != "" && known[table.FoldValue(name)] != nil }
-	return len(a) > 1 && len(b) > 1 && !slices.ContainsFunc(a, common)
+	named := func(name string) bool { return name != "" }
+	return slices.ContainsFunc(a, named) && slices.ContainsFunc(b, named) && !slices.ContainsFunc(a, common)
 }
 
 // isMultiple reports whether large looks like small in a smaller unit: its mean and its deviation are several times as
@@ -97,7 +99,7 @@ func (s *Sheet) warnOfUnits(set *Set, places []int) {
 }
 
 // warnOfCategories reports a text column in which the model cannot use many of the values.
-func (s *Sheet) warnOfCategories(set *Set, k, column int, indices []float64) {
+func (s *Sheet) warnOfCategories(set *Set, k, column int, counts []int, indices []float64) {
 	const tolerated = 0.1 // share of the rows
 	name, minRows := quote(set.Columns[k]), s.config.MinRows
 	if !s.isText(column) {
@@ -105,7 +107,7 @@ func (s *Sheet) warnOfCategories(set *Set, k, column int, indices []float64) {
 	}
 	var frequent []string
 	unknown := 0
-	for i, rows := range s.categoryRows(column) {
+	for i, rows := range counts {
 		if value := s.read.Categories[column][i]; math.IsNaN(indices[i]) && value != "" {
 			if unknown += rows; rows >= minRows {
 				frequent = append(frequent, value)

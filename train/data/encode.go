@@ -74,8 +74,9 @@ func (s *Sheet) Split(schema Schema) (Split, error) {
 	indices := make([][]float64, width)
 	for k, name := range schema.Columns {
 		if known, text := schema.Categories[name]; text {
-			indices[k] = s.translateOwn(schema, s.read.Categories[places[k]], s.categoryRows(places[k]), known)
-			s.warnOfCategories(set, k, places[k], indices[k])
+			counts := s.categoryRows(places[k])
+			indices[k] = s.translateOwn(schema, s.read.Categories[places[k]], counts, known)
+			s.warnOfCategories(set, k, places[k], counts, indices[k])
 		}
 	}
 	for i := range set.y {

@@ -54,6 +54,10 @@ func ReadInputs(ctx context.Context, path string, s *Set, gaps bool, format Form
 // translate replaces the file's indices in a text column by those of the model, and warns of values that it lacks.
 func (in *Inputs) translate(read *table.Table, column int, indices []float64) {
 	names := read.Categories[column]
+	if a, b := merged(names, indices); a != b {
+		in.Warnings = append(in.Warnings, fmt.Sprintf("%s: column %s: the model reads %s and %s as one category; "+
+			"if they differ in meaning, train it on both", read.Name, quote(read.Columns[column]), quote(a), quote(b)))
+	}
 	first, unknown := "", 0
 	for i, row := range in.Rows {
 		name := names[int(row[column])]

@@ -52,6 +52,18 @@ func (s *Sheet) translateOwn(schema Schema, names []string, rows []int, known []
 	return to
 }
 
+// merged returns two spellings among names that were translated to one index, or empty strings.
+func merged(names []string, indices []float64) (a, b string) {
+	seen := map[float64]string{} // NaN is never found
+	for i, name := range names {
+		if other, ok := seen[indices[i]]; ok && table.Canonical(other) != table.Canonical(name) {
+			return other, name
+		}
+		seen[indices[i]] = name
+	}
+	return "", ""
+}
+
 // union returns the values of several sites, each in the spelling of the first site that has it. If one site has
 // several spellings of a value, all its spellings stay apart.
 func union(sites [][]string) []string {

@@ -71,15 +71,20 @@ func TestOnlyANewModelPredictsFromOtherSpellings(t *testing.T) {
 		if got := in.Rows[1][1]; (got == 1) != schema.Folds || math.IsNaN(got) == schema.Folds {
 			t.Errorf("with Folds %t, OSLO is category %v", schema.Folds, got)
 		}
+		if len(in.Warnings) != 1 || strings.Contains(in.Warnings[0], "as one category") != schema.Folds {
+			t.Errorf("with Folds %t, the warnings are %q", schema.Folds, in.Warnings)
+		}
 	}
 }
 
 func TestSitesWithoutACommonCategoryGetAWarning(t *testing.T) {
 	t.Parallel()
 	names := cities(t, 120, []string{"Oslo", "Bergen", "Tromsø", ""}, "a", "b")
-	codes := cities(t, 100, []string{"OSL", "BGO", "TOS", ""}, "a", "b")
-	doubts := data.Doubts([]data.Site{{Summary: names.Summary()}, {Summary: codes.Summary()}})
-	if len(doubts) != 1 || !strings.Contains(doubts[0], `column "city"`) {
-		t.Errorf("doubts: %q", doubts)
+	for _, values := range [][]string{{"OSL", "BGO", "TOS", ""}, {"OSL"}} {
+		codes := cities(t, 100, values, "a", "b")
+		doubts := data.Doubts([]data.Site{{Summary: names.Summary()}, {Summary: codes.Summary()}})
+		if len(doubts) != 1 || !strings.Contains(doubts[0], `column "city"`) {
+			t.Errorf("doubts about %q: %q", values, doubts)
+		}
 	}
 }
