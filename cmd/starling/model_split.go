@@ -39,7 +39,7 @@ func newModelSplit() *cobra.Command {
 			"MODEL is a built-in model, or PyTorch's Linear layers in a safetensors file.\n" +
 			"To score or fine-tune the latter, or a model of a table, name the data with\n-f or --set.",
 		Example: "  starling model split agent.checkpoints parts --workers 4 --fine-tune 4000\n" +
-			"  starling model split mlp.safetensors parts --activation relu --capacities 2,1",
+			"  starling model split mlp.safetensors parts --activation relu --crossing 1",
 	}
 	s.add(cmd)
 	flags := cmd.Flags()
@@ -96,10 +96,14 @@ func (s *modelSplit) run(cmd *cobra.Command, path, dir string) (*splitSummary, e
 			printDataWarning(cmd.ErrOrStderr(), text)
 		}
 	}
-	if t != nil && t.Train().Len() > 0 {
+	switch {
+	case t != nil && t.Train().Len() > 0:
 		summary.task = t
-	} else if s.training.Steps > 0 {
+	case s.training.Steps > 0:
 		return nil, usage("--fine-tune needs the training data: name them with -f or --set train.task.dataset")
+	case !cmd.Flags().Changed("crossing"):
+		return nil, usage("pruning lowers the accuracy, which cannot be measured without data: name them with -f, " +
+			"or choose --crossing; --crossing 1 keeps the predictions")
 	}
 	split, err := s.split(cmd.Context(), network, encoding, summary)
 	if err != nil {
@@ -116,6 +120,9 @@ func (s *modelSplit) open(stderr io.Writer, path string) (n repurpose.Network, t
 	}
 	namesData := len(s.files)+len(s.set) > 0
 	if index.Note(checkpoint.TaskNote) != "" {
+		if s.layers != nil || s.activation != "" {
+			return n, nil, usage("%s is a built-in model, which records its layers: omit --layers and --activation", path)
+		}
 		load := s.loadForPrediction
 		if namesData {
 			load = s.load

@@ -44,7 +44,14 @@ func newReport() *cobra.Command {
 		if output == "" {
 			output = args[0]
 		}
-		if results, err := os.ReadFile(filepath.Join(args[0], repurpose.ResultsFile)); err == nil && len(args) == 1 {
+		for _, dir := range args {
+			results, err := os.ReadFile(filepath.Join(dir, repurpose.ResultsFile))
+			if err != nil {
+				continue
+			}
+			if len(args) > 1 || brief {
+				return usage("%s has a study of split models: report it alone, and without --brief", dir)
+			}
 			return redrawRepurpose(cmd, results, output)
 		}
 		return writeReport(cmd, args, output, brief)

@@ -10,8 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/repurpose"
+	"github.com/starling-ml/starling/testnet/rundir"
 )
 
 // repurposeName is the name under which `starling testnet run` runs the study of split models. It has no manifest,
@@ -25,9 +27,9 @@ func isRepurpose(name string) bool {
 }
 
 func (m *manifest) runRepurpose(cmd *cobra.Command, quick, asJSON bool) error {
-	for _, flag := range []string{"only", "resume", "real-time"} {
+	for _, flag := range []string{"only", "resume", "real-time", "http", "password-file"} {
 		if cmd.Flags().Changed(flag) {
-			return usage("--%s does not apply to %s: choose its runs with --seed and --set", flag, repurposeName)
+			return usage("--%s does not apply to %s: leave it out, and use --seed or --set", flag, repurposeName)
 		}
 	}
 	study := repurpose.DefaultStudy(quick)
@@ -40,11 +42,15 @@ func (m *manifest) runRepurpose(cmd *cobra.Command, quick, asJSON bool) error {
 	if err := study.Check(); err != nil {
 		return usage("%s: %w", repurposeName, err)
 	}
-	dir := filepath.Join(cmp.Or(m.output, "runs"), time.Now().Format("2006-01-02T15-04-05-")+repurposeName)
+	dir, err := rundir.NewFolder(cmp.Or(m.output, "runs"), repurposeName, time.Now())
+	if err != nil {
+		return exit{exitcode.Storage, fmt.Errorf("create the study's folder: %w; choose another with --output", err)}
+	}
 	report, err := study.Run(cmd.Context(), func(seed uint64) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "seed %d: training, splitting and timing %s on %s\n", seed, study.Model, study.Dataset)
 	})
 	if err != nil {
+		_ = os.Remove(dir) // it is empty
 		return err
 	}
 	if asJSON {
@@ -60,6 +66,9 @@ func redrawRepurpose(cmd *cobra.Command, results []byte, dir string) error {
 	var report repurpose.Report
 	if err := json.Unmarshal(results, &report); err != nil {
 		return usage("%s is damaged: %w; run the study again", repurpose.ResultsFile, err)
+	}
+	if report.V != repurpose.ReportVersion {
+		return usage("%s has version %d: upgrade Starling", repurpose.ResultsFile, report.V)
 	}
 	return writeRepurposeReport(cmd, &report, dir)
 }

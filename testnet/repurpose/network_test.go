@@ -68,7 +68,7 @@ func TestADamagedPartIsRefused(t *testing.T) {
 		"upgrade":  func(p *Part) { p.Version++ },
 		"do not fit": func(p *Part) {
 			p.Stages[0].Send[1][0] = 2
-			p.Digests[0] = p.digest()
+			p.Digests[0] = p.digest(p.note())
 		},
 	} {
 		part := splitOf(t, randomNetwork(1, 4, 4, 2), equalWorkers(2, 1)).Parts()[0]

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/vec"
@@ -22,7 +23,7 @@ type Part struct {
 	// Stages has one element for each layer. In one more, worker 0 puts the outputs in their order.
 	Stages []stage `json:"stages"`
 	// Digests has the SHA-256 of each worker's part. It identifies the split, and is the secret of its peers.
-	Digests []string `json:"digests"`
+	Digests []string `json:"-"`
 
 	params []float32 // of each layer: a row of weights for each value that the worker receives, and a row of biases
 }
@@ -37,7 +38,8 @@ type stage struct {
 
 const (
 	partVersion = 1
-	partNote    = "repurpose" // the key of a Part in the metadata of its file
+	partNote    = "repurpose"         // the key of a Part in the metadata of its file
+	digestsNote = "repurpose_digests" // that of its digests, which spaces separate
 )
 
 // Workers returns the number of parts.
@@ -58,7 +60,7 @@ func (s *Split) Parts() []*Part {
 		for l := range s.Widths {
 			s.addStage(parts[k], l)
 		}
-		digests[k] = parts[k].digest()
+		digests[k] = parts[k].digest(parts[k].note())
 	}
 	return parts
 }
@@ -97,22 +99,24 @@ func appendAt(to, values []float32, positions []int) []float32 {
 	return to
 }
 
-func (p *Part) digest() string {
-	own, hash := *p, sha256.New()
-	own.Digests = nil
-	_ = json.NewEncoder(hash).Encode(own)                 //nolint:errchkjson // the numbers of an encoding are finite
+func (p *Part) note() string {
+	note, _ := json.Marshal(p) //nolint:errchkjson // the numbers of an encoding are finite
+	return string(note)
+}
+
+// digest hashes the note as it is stored, because another release may encode the same part differently.
+func (p *Part) digest(note string) string {
+	hash := sha256.New()
+	hash.Write([]byte(note))
 	_ = binary.Write(hash, binary.LittleEndian, p.params) // a hash returns no error
 	return hex.EncodeToString(hash.Sum(nil))
 }
 
 // Write writes the part as a safetensors file.
 func (p *Part) Write(w io.Writer) error {
-	note, err := json.Marshal(p)
-	if err != nil {
-		return err
-	}
 	tensors := []checkpoint.Tensor{{Name: "parameters", Shape: []int{len(p.params)}, Values: p.params}}
-	return checkpoint.WriteTensors(w, tensors, map[string]string{partNote: string(note)})
+	notes := map[string]string{partNote: p.note(), digestsNote: strings.Join(p.Digests, " ")}
+	return checkpoint.WriteTensors(w, tensors, notes)
 }
 
 // ReadPart reads and checks a file that Part.Write has written.
@@ -124,13 +128,13 @@ func ReadPart(path string) (*Part, error) {
 	if notes[partNote] == "" || len(tensors) != 1 {
 		return nil, fmt.Errorf("%s is not a part: name a file that starling model split has written", path)
 	}
-	p := &Part{params: tensors[0].Values}
+	p := &Part{params: tensors[0].Values, Digests: strings.Fields(notes[digestsNote])}
 	err = json.Unmarshal([]byte(notes[partNote]), p)
 	if p.Version > partVersion {
 		return nil, fmt.Errorf("%s is a part of version %d: upgrade Starling", path, p.Version)
 	}
 	if err == nil {
-		err = p.check()
+		err = p.check(notes[partNote])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w; copy it again", path, err)
@@ -140,9 +144,9 @@ func ReadPart(path string) (*Part, error) {
 
 var errStages = errors.New("its layers do not fit together")
 
-// check checks all that a Peer relies on.
-func (p *Part) check() error {
-	if p.Worker < 0 || p.Worker >= p.Workers() || p.Digests[p.Worker] != p.digest() {
+// check checks all that a Peer relies on. The part was decoded from note.
+func (p *Part) check(note string) error {
+	if p.Worker < 0 || p.Worker >= p.Workers() || p.Digests[p.Worker] != p.digest(note) {
 		return errors.New("its checksum is wrong")
 	}
 	if len(p.Stages) < 2 || p.Workers() > MaxWorkers || !vec.Finite(p.params) {

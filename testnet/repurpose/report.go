@@ -17,6 +17,9 @@ import (
 // ResultsFile is the name of a Report in the folder of a study.
 const ResultsFile = "repurpose.json"
 
+// ReportVersion is the current Report.V.
+const ReportVersion = 1
+
 // A Report is a study with its results.
 type Report struct {
 	V       int      `json:"v"`

@@ -105,7 +105,7 @@ func (s Study) Run(ctx context.Context, progress func(seed uint64)) (*Report, er
 	if err != nil {
 		return nil, err
 	}
-	report := &Report{V: 1, Study: s}
+	report := &Report{V: ReportVersion, Study: s}
 	for _, root := range s.Seeds {
 		progress(root)
 		results, err := s.runSeed(ctx, t, root)

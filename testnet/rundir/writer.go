@@ -88,26 +88,31 @@ func Create(l *manifest.Loaded) (*Writer, error) {
 func (d *Writer) Path() string { return d.path }
 
 // mkdir creates the folder, unless it is being resumed, and its results subfolder.
-func (d *Writer) mkdir(l *manifest.Loaded) error {
+func (d *Writer) mkdir(l *manifest.Loaded) (err error) {
 	if d.path == "" {
-		if err := os.MkdirAll(l.Output.Dir, 0o755); err != nil {
-			return err
-		}
-	}
-	stamp := filepath.Join(l.Output.Dir, d.meta.Started.Format("2006-01-02T15-04-05")+"-"+naming.FileName(l.Name))
-	for i := 1; d.path == ""; i++ {
-		name := stamp
-		if i > 1 {
-			name = fmt.Sprintf("%s-%d", stamp, i)
-		}
-		switch err := os.Mkdir(name, 0o755); {
-		case err == nil:
-			d.path = name
-		case !errors.Is(err, os.ErrExist):
+		if d.path, err = NewFolder(l.Output.Dir, l.Name, d.meta.Started); err != nil {
 			return err
 		}
 	}
 	return os.MkdirAll(filepath.Join(d.path, resultsDir), 0o755)
+}
+
+// NewFolder creates an empty folder in parent for the job of that name and starting time, and returns its path.
+func NewFolder(parent, name string, started time.Time) (string, error) {
+	if err := os.MkdirAll(parent, 0o755); err != nil {
+		return "", err
+	}
+	stamp := filepath.Join(parent, started.Format("2006-01-02T15-04-05")+"-"+naming.FileName(name))
+	path := stamp
+	for i := 2; ; i++ {
+		switch err := os.Mkdir(path, 0o755); {
+		case err == nil:
+			return path, nil
+		case !errors.Is(err, os.ErrExist):
+			return "", err
+		}
+		path = fmt.Sprintf("%s-%d", stamp, i)
+	}
 }
 
 func newMeta(l *manifest.Loaded) Meta {
