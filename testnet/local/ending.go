@@ -79,12 +79,16 @@ func (s *supervisor) scoreEnding(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var honest [][]float32
+	s.final, err = results.EvaluateFinal(s.task, s.honestModels(all))
+	return err
+}
+
+// honestModels returns those of the models, by vertex, that exist and are not an attacker's.
+func (s *supervisor) honestModels(all [][]float32) (honest [][]float32) {
 	for v, model := range all {
 		if model != nil && !s.attackers[v] {
 			honest = append(honest, model)
 		}
 	}
-	s.final, err = results.EvaluateFinal(s.task, honest)
-	return err
+	return honest
 }

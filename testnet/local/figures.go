@@ -64,11 +64,7 @@ func (s *supervisor) scriptsFinished() bool {
 // finishScripts records the last figures and reads the models.
 func (s *supervisor) finishScripts(ctx context.Context) error {
 	s.recordFigures(ctx)
-	for v, params := range s.network.(scripted).models(ctx) {
-		if params != nil && !s.attackers[v] {
-			s.models = append(s.models, params)
-		}
-	}
+	s.models = s.honestModels(s.network.(scripted).models(ctx))
 	return s.checkTarget()
 }
 

@@ -17,7 +17,7 @@ import (
 
 // resultsVersion rises with every change that gives another result for the same manifest and seed, so that a
 // resumed job does not mix results of different algorithms.
-const resultsVersion = 3
+const resultsVersion = 4
 
 // resumableKeys may change when a job is resumed. They select, check or store runs, and do not affect any one result.
 var resumableKeys = []string{
@@ -38,6 +38,9 @@ func (l *Loaded) key(p *plan.Plan) (string, error) {
 	fmt.Fprintf(&text, "\nbehaviour %d, until target %t", resultsVersion, p.Stop.AtTarget)
 	if names := p.Graph.Names(); names != nil { // older versions numbered such vertices otherwise
 		fmt.Fprintf(&text, ", vertices %q", names)
+	}
+	if p.Finishes { // an expectation causes it
+		text.WriteString(", with an ending")
 	}
 	if p.Script != nil {
 		describeSources(&text, p.Script)

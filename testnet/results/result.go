@@ -161,7 +161,7 @@ func (r *Result) Metric(name string) (float64, bool) {
 	case "iterations", "iteration_s", "iterations_to_target":
 		return r.iterationMetric(name)
 	case FinalModels:
-		if r.Final == nil {
+		if r.Final == nil || r.Final.Models == 0 { // releases before 0.4.0 did not count them
 			return 0, false
 		}
 		return float64(r.Final.Models), true
