@@ -151,7 +151,7 @@ func TestInlineStarlingCommands(t *testing.T) {
 
 var (
 	comments = regexp.MustCompile(`(?m)^#   (starling .*)$`)
-	useLine  = regexp.MustCompile(`(?m)^Usage:\n  (starling[a-z ]*?)( [^a-z].*)?$`)
+	useLine  = regexp.MustCompile(`(?m)^Usage:\n  (starling[a-z -]*?)( [^a-z].*)?$`)
 )
 
 // checkUsage runs a command with --help. The flags must parse, and the help must be its own, not its parent's.

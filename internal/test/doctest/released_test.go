@@ -19,6 +19,12 @@ var released = map[string][]string{
 		"MONITORING", "PROTOCOL", "PYTHON-HOOKS", "PYTORCH", "SECURITY", "TRAINER", "WARNINGS",
 		"reference/ALGORITHMS", "reference/ENDING", "reference/RECIPE-BENCHMARKS", "reference/SIMULATOR",
 	},
+	"0.4.0": {
+		"BENCHMARKS", "CLUSTERS", "FINETUNING", "INSTALL", "LIBRARY", "MONITORING", "PYTORCH", "internals/ARCHITECTURE",
+		"lab/ALGORITHMS", "lab/RECIPE-BENCHMARKS", "lab/SIMULATOR", "reference/BATCHES", "reference/CONFIGURATION",
+		"reference/ENDING", "reference/PROTOCOL", "reference/PYTHON-HOOKS", "reference/SPEAKER", "reference/THREATS",
+		"reference/TRAINER", "reference/WARNINGS",
+	},
 }
 
 // moved reports whether the page only links to the place that its text has now.
