@@ -210,12 +210,21 @@ func (a *auto) Deadline(m *engine.Machine) protocol.Time {
 
 func (*auto) PauseAfter() float64 { return pauseBlocks }
 
+// outdated reports whether the estimate of n has been mixed and lags. Further mixes would replace this peer's model with
+// it, and so undo the training since then.
+func (a *auto) outdated(m *engine.Machine, n *engine.Neighbour) bool {
+	return !n.Fresh() && health.Lags(n.Replica.Position, m.Position(), a.advance, 0)
+}
+
 func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 	markDistant(m, a.beat)
 	reference := a.reference(m, a.beat)
 	terms := append(make([]term, 0, 32), term{1, slownessOf(m, m.Timing().Step, reference)})
 	sources := make([]*engine.Neighbour, 0, 32)
 	for n, weight := range mix.Candidates() {
+		if a.outdated(m, n) {
+			continue
+		}
 		slowness := slownessOfNeighbour(m, n, reference)
 		if cyclesOf(n).Distant && slowness == 1 {
 			mixDistant(m, mix, n, weight)

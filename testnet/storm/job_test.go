@@ -49,6 +49,7 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		8195: "losses from before the shared steps passed for skew",
 		9184: "a slow peer that was cut off enlarged its update",
 		9359: "neighbours behind a partition counted for the gain",
+		9746: "a peer with long blocks fell back by half a run, and its neighbour mixed that model again and again",
 		9771: "a short measurement of skew gave the strongest anchor",
 
 		2068:  "a spare peer kept the rounding error of its enlarged update",

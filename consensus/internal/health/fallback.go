@@ -6,14 +6,15 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// fallbackBlocks is the number of blocks between two copies of the model.
-const fallbackBlocks = 4
+// fallbackSteps is the least number of steps between two copies of the model. It does not count blocks, because on a
+// slow link a few of those can be much of a run.
+const fallbackSteps = 4
 
-// Fallback keeps a model from a few blocks ago while the gain raises the learning rate. A rate that is too high damages
+// Fallback keeps a model from a few steps ago while the gain raises the learning rate. A rate that is too high damages
 // the model over several steps, and at all peers, so neither the last model nor a neighbour's is safe.
 type Fallback struct {
 	older, newer model
-	blocks       int // since newer
+	steps        int // since newer
 }
 
 type model struct {
@@ -29,10 +30,10 @@ func (f *Fallback) Check(done protocol.Trained, start []float32, position float6
 	case f.older.params == nil:
 		f.newer = model{slices.Clone(start), position}
 		f.older = f.newer
-	case f.blocks >= fallbackBlocks:
+	case f.steps >= fallbackSteps:
 		*f = Fallback{older: f.newer, newer: model{slices.Clone(start), position}}
 	}
-	f.blocks++
+	f.steps += done.Steps
 	fault := CheckBlock(done.Loss, done.Params, peak)
 	if fault == nil && done.Stability == protocol.Unstable {
 		return &protocol.Diverged{What: "the updates oscillate at the raised learning rate", At: -1}
@@ -43,6 +44,6 @@ func (f *Fallback) Check(done protocol.Trained, start []float32, position float6
 // Take returns the model to continue with after a divergence, or nil if the gain cannot be its cause.
 func (f *Fallback) Take() (params []float32, position float64) {
 	f.newer = f.older
-	f.blocks = 0
+	f.steps = 0
 	return slices.Clone(f.older.params), f.older.position
 }

@@ -9,10 +9,10 @@ import (
 // check passes a block that starts from a model whose parameter equals its position.
 func check(f *Fallback, position int, s protocol.Stability) *protocol.Diverged {
 	x := []float32{float32(position)}
-	return f.Check(protocol.Trained{Params: x, Stability: s}, x, float64(position), 1)
+	return f.Check(protocol.Trained{Params: x, Steps: 1, Stability: s}, x, float64(position), 1)
 }
 
-func TestTheFallbackIsAFewBlocksOld(t *testing.T) {
+func TestTheFallbackIsAFewStepsOld(t *testing.T) {
 	for last := range 20 {
 		f := &Fallback{}
 		for position := range last {
@@ -25,10 +25,10 @@ func TestTheFallbackIsAFewBlocksOld(t *testing.T) {
 		}
 		params, position := f.Take()
 		age := last - int(position)
-		if float64(params[0]) != position || age < min(last, fallbackBlocks) || age >= 2*fallbackBlocks {
+		if float64(params[0]) != position || age < min(last, fallbackSteps) || age >= 2*fallbackSteps {
 			t.Errorf("block %d falls back on %v at %v", last, params, position)
 		}
-		for range fallbackBlocks + 1 { // a neighbour's damaged model is mixed in
+		for range fallbackSteps + 1 { // a neighbour's damaged model is mixed in
 			check(f, 99, protocol.Raised)
 		}
 		if _, again := f.Take(); again != position {
@@ -43,5 +43,15 @@ func TestThereIsNoFallbackWithoutAGain(t *testing.T) {
 	check(f, 1, protocol.AsWritten)
 	if params, _ := f.Take(); params != nil {
 		t.Errorf("falls back on %v", params)
+	}
+}
+
+func TestTheFallbackIsOneLongBlockOld(t *testing.T) {
+	f, x := &Fallback{}, []float32{1}
+	for block := range 8 {
+		f.Check(protocol.Trained{Params: x, Steps: 25, Stability: protocol.Raised}, x, float64(25*block), 1)
+	}
+	if _, position := f.Take(); position != 150 {
+		t.Errorf("the block from 175 falls back on %v, want 150", position)
 	}
 }
