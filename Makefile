@@ -145,7 +145,7 @@ pytorch-newest: build ## test python/ with the newest PyTorch, JAX, Lightning an
 	cd python && PATH="$(CURDIR)/bin:$$PATH" OMP_NUM_THREADS=1 ../bin/newest/bin/python -m pytest -rs
 
 .PHONY: ci
-ci: ## run all CI checks, in about 20 minutes
+ci: ## run all CI checks
 	.ci/run
 
 .PHONY: clean

@@ -91,7 +91,7 @@ def main() -> None:
     from benchmarks.alternatives.run import record, score
 
     runs, task = plan(options), Task(options.data)
-    options.set = ["observe.events.level=window", *options.set]  # agents.start would log every step
+    options.set = ["train.goal=sooner", "observe.events.level=window", *options.set]  # as in a new run
     kept = agents.json_lines(options.results) if options.results else []
     results: dict[tuple[str, str], dict[int, Result]] = defaultdict(dict)
     for run in runs:

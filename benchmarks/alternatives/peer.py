@@ -17,6 +17,7 @@ from benchmarks.alternatives.systems import JOIN
 from benchmarks.alternatives.task import BATCH, PEERS, Run, delay
 from benchmarks.common.agents import json_lines
 
+TOTAL = 1_000_000  # steps of the script, which no run reaches
 TEST_IMAGES = 2000
 CHUNK = 250  # test images in one forward pass
 SPACING = 0.04  # between snapshots, relative to the time since the start
@@ -75,7 +76,7 @@ class Task:
             member.idle()
             time.sleep(0.002)
         due = MIN_SPACING
-        for steps in itertools.count(1):
+        for steps, _ in enumerate(member.steps(TOTAL), 1):
             batch = torch.randint(len(labels), (BATCH,), generator=batches)
             member.optimizer.zero_grad()
             loss = cross_entropy(member.model(images[batch]), labels[batch])

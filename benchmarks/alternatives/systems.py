@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import os
-import random
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -14,7 +13,7 @@ import starling
 import torch
 from torch import distributed, nn
 
-from benchmarks.alternatives.task import BATCH, PEERS, Run, delay
+from benchmarks.alternatives.task import BATCH, PEERS, Run
 
 
 class Member(NamedTuple):
@@ -23,6 +22,7 @@ class Member(NamedTuple):
     model: nn.Module  # for the forward pass
     optimizer: Any
     idle: Callable[[], object] = lambda: None  # called repeatedly until training starts
+    steps: Callable[[int], Iterable[int]] = range
 
 
 def sgd(parameters: Iterable[Any], run: Run) -> torch.optim.Optimizer:
@@ -45,14 +45,7 @@ def join_starling(model: nn.Module, run: Run, rank: int, folder: Path) -> Member
     while not socket.exists() or (rank and not (folder / "0/ready").exists()):
         time.sleep(0.05)
     starling.wrap(optimizer, model, socket=str(socket))
-    pauses = random.Random(rank)
-
-    def idle() -> None:
-        # Without these steps, which change nothing, the agent would time the whole wait as the first step.
-        time.sleep(delay(run.scenario, rank, pauses))
-        optimizer.mesh.step()
-
-    return Member(model, optimizer, idle)
+    return Member(model, optimizer, steps=lambda total: starling.steps(total, skip=True))
 
 
 def join_hivemind(model: nn.Module, run: Run, rank: int, folder: Path) -> Member:
