@@ -176,7 +176,9 @@ func (j *Job) advance(to float64) {
 }
 
 // Worth returns what some steps of the latest block add to the position of the model.
-func (j *Job) Worth(steps int) float64 { return float64(steps) * max(j.counted, j.worth*j.stride()) }
+func (j *Job) Worth(steps int) float64 {
+	return float64(float64(steps) * max(j.counted, j.worth*j.stride()))
+}
 
 // countBlock moves the clock past the steps of a block.
 func (j *Job) countBlock(steps int, slowness float64) {

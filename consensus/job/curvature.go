@@ -59,7 +59,7 @@ type move struct {
 
 func (c *curvature) add(m move, sample []vec.Range) {
 	c.exploded = false
-	c.relax(1 + m.steps/recovery)
+	c.relax(1 + float64(m.steps/recovery))
 	length := m.steps * m.rate * m.gain
 	update := vec.AddScaled(make([]float32, len(m.change)), float32(1/length), m.change)
 	if !vec.Finite(update) || vec.Peak(update) == 0 {

@@ -76,7 +76,7 @@ func (j *Job) startingGain() float64 {
 }
 
 // MaxGainAt returns the bound on the gain after the given steps of the script.
-func MaxGainAt(steps float64) float64 { return 1 + steps/startSteps }
+func MaxGainAt(steps float64) float64 { return 1 + float64(steps/startSteps) }
 
 // Limited reports whether training tolerates hardly more than the script's own learning rate.
 func (j *Job) Limited() bool {

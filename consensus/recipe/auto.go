@@ -194,7 +194,7 @@ func (a *auto) Poll(m *engine.Machine) bool {
 // trails reports whether the estimate of n is from an earlier round than this peer's.
 func (a *auto) trails(m *engine.Machine, n *engine.Neighbour) bool {
 	if a.limited && n.Replica.Position > 0 { // peers that have not waited so far are out of phase, and always fresh
-		return n.Replica.Position < m.Position()-a.advance/2
+		return n.Replica.Position < m.Position()-float64(a.advance/2)
 	}
 	return !n.Fresh()
 }
