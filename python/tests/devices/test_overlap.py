@@ -54,8 +54,9 @@ def test_add_applies_each_factor_to_its_group_without_waiting():
     records = np.zeros(2, [("factor", "<f4"), ("codes", "i1", 256)])
     records["factor"] = 0.5, -2
     records["codes"] = np.arange(-128, 128)
+    access = Module(model).background_access()
     with device.counted() as waits:
-        Module(model).background_access().add([Span(0, 95, 300, 0), Span(1, 0, 300, 205)], bytearray(records))
+        access.add([Span(0, 95, 300, 0), Span(1, 0, 300, 205)], bytearray(records))
     want = np.ones(700)
     want[95:600] += (records["factor"][:, None] * records["codes"]).ravel()[:505]
     assert torch.cat([p.data.cpu().flatten() for p in model]).tolist() == want.tolist()
