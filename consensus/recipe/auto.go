@@ -210,8 +210,8 @@ func (a *auto) Deadline(m *engine.Machine) protocol.Time {
 
 func (*auto) PauseAfter() float64 { return pauseBlocks }
 
-// outdated reports whether the estimate of n has been mixed and lags. Further mixes would replace this peer's model with
-// it, and so undo the training since then.
+// outdated reports whether the estimate of n has been mixed and lags. Further mixes would replace this peer's model
+// with it, and so undo the training since then.
 func (a *auto) outdated(m *engine.Machine, n *engine.Neighbour) bool {
 	return !n.Fresh() && health.Lags(n.Replica.Position, m.Position(), a.advance, 0)
 }
