@@ -5,5 +5,5 @@ import "embed"
 
 // Source holds the folder starling. A pattern for the whole folder would also match cached bytecode.
 //
-//go:embed starling/*.py starling/*/*.py starling/py.typed
+//go:embed starling/*.py starling/*/*.py starling/*/*/*.py starling/py.typed
 var Source embed.FS

@@ -14,10 +14,10 @@ from . import _aliases
 from ._agent.board import speaks
 from ._agent.facts import encode as _encode_facts
 from ._agent.installation import VERSION as _VERSION
+from ._clock.kinds import allow_gain
 from ._loops.inner import accumulate
 from ._loops.inner import enumerate as enumerate  # not in __all__, where it would hide the built-in
 from ._loops.ranges import epochs, steps
-from ._session.kinds import allow_gain
 from ._session.own_agent import Run, start
 from ._session.stopping import Stopped
 from .link import Refused

@@ -14,6 +14,7 @@ from typing import Any
 import torch.distributed
 
 from ._agent.stream import Stream
+from ._clock.clock import Reading
 from ._distributed import channel, checks
 from ._distributed.channel import RankLost
 from ._distributed.connection import GroupConnection
@@ -21,7 +22,6 @@ from ._distributed.follower import GRACE, Arrival, Follower, Outcome, Postponed
 from ._distributed.local import Holdings
 from ._distributed.remote import Remote
 from ._session import own_agent
-from ._session.clock import Reading
 from ._session.stopping import Stopped
 from .link import Refused
 from .mesh import Data, Mesh
@@ -245,7 +245,7 @@ class Group(Mesh):
             setattr(self, name, outcome.fields[name])
         self.data = Data(*outcome.fields["data"])
         self.session.stopped, self.session.checked = outcome.fields["stopped"], outcome.fields["checked"]
-        self.session.clock.reading = Reading(*outcome.fields["clock"])
+        self.session.clock.adopt(Reading(*outcome.fields["clock"]))
         if self.peer and not outcome.failure:
             self._holdings.model.after_turn(outcome.changed, outcome.fields["final"])
             if outcome.fields["fetched"] and not outcome.closed:

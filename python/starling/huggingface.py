@@ -11,14 +11,14 @@ try:
 except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"starling.huggingface: {error}: pip install torch transformers accelerate") from error
 
-from . import _callbacks as callbacks
-from ._evaluation import huggingface as evaluation
 from ._evaluation.division import can_divide
+from ._frameworks import callbacks
+from ._frameworks.huggingface import evaluation
+from ._frameworks.huggingface.batches import TrainerBatches, obstacle
+from ._frameworks.huggingface.clock import TrainerClock, can_follow
+from ._frameworks.huggingface.rows import are_independent
 from ._hooks import trainer as trainer_hooks
 from ._loops import sharing
-from ._trainer_batches import TrainerBatches, obstacle
-from ._trainer_clock import TrainerClock, can_follow
-from ._trainer_rows import are_independent
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -65,7 +65,7 @@ class MeshCallback(TrainerCallback):
             self._declare_split(trainer)
         clock = self.mesh.session.clock
         if clock.reading.clocked and state.max_steps > 0 and can_follow(args, given["optimizer"]):
-            self._clock = TrainerClock(clock, self._overrides, args, state, given)
+            self._clock = TrainerClock(self.mesh.session, self._overrides, args, state, given)
             if self._overrides and can_divide(self.mesh, self._policies):
                 evaluation.divide(self.mesh, trainer, self._overrides)
             if self._overrides and self.mesh.session.decision.applies:

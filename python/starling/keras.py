@@ -14,13 +14,12 @@ except ModuleNotFoundError as error:
         f"starling.keras: {error}: pip install keras, and set KERAS_BACKEND to jax or torch"
     ) from error
 
-from ._evaluation import keras as evaluation
 from ._evaluation.division import can_divide
+from ._frameworks.keras import batches, evaluation, optimizers, progress, randomness
+from ._frameworks.keras.exports import load_weights
+from ._frameworks.keras.variables import Variables, VariableWatch
 from ._hooks import keras_fit
 from ._hooks.trainer import Overrides
-from ._keras import batches, optimizers, progress, randomness
-from ._keras.exports import load_weights
-from ._keras.variables import Variables, VariableWatch
 from ._session import own_agent
 from .link import Refused
 from .mesh import Mesh
@@ -114,7 +113,8 @@ class MeshCallback(keras.callbacks.Callback):
             return
         model, mesh, length = self.model, self.mesh, self.params.get("steps")
         end = min(batch + 1, length) if length else batch + 1  # steps_per_execution may reach beyond the epoch
-        steps, mesh.session.clock.stride = self._steps.count(end - self._first_batch), self._steps.stride
+        steps = self._steps.count(end - self._first_batch)
+        mesh.session.clock.end_step(self._steps.stride)
         for state in self._states.values():
             state.after_step()
         mesh.push(self._losses.take(logs or {}) if steps else None, steps)

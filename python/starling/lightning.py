@@ -8,15 +8,15 @@ from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from . import _callbacks as callbacks
-from ._evaluation import lightning as evaluation
+from ._clock.units import rows_of
 from ._evaluation.division import can_divide
+from ._frameworks import callbacks
+from ._frameworks.lightning import evaluation
+from ._frameworks.lightning.batches import LightningBatches, obstacle
+from ._frameworks.lightning.clock import LightningClock, can_follow
 from ._hooks import fit_loop
 from ._hooks.trainer import Overrides
-from ._lightning_batches import LightningBatches, obstacle
-from ._lightning_clock import LightningClock, can_follow
 from ._loops import sharing
-from ._session.units import rows_of
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -80,9 +80,9 @@ class MeshCallback(_Callback):
         restored = trainer.ckpt_path and any(hasattr(loader, "state_dict") for loader in _loaders(trainer))
         changed = self._prepare_loaders(trainer)
         if self.mesh.session.clock.reading.clocked and can_follow(trainer):
-            self._clock = LightningClock(self.mesh.session.clock, trainer)
+            self._clock = LightningClock(self.mesh.session, trainer)
             loader, *others = _loaders(trainer)
-            self.mesh.session.clock.rows = rows_of(loader) * trainer.accumulate_grad_batches
+            self.mesh.session.clock.learn_rows(rows_of(loader) * trainer.accumulate_grad_batches)
             if self.mesh.session.decision.applies:
                 self._follow_speaker(trainer)
             if self._share(trainer):
@@ -106,8 +106,7 @@ class MeshCallback(_Callback):
             batch.end_work()
 
     def on_before_optimizer_step(self, trainer: Any, module: Any, optimizer: Any) -> None:
-        if batch := self.mesh.session.clock.batch:
-            batch.scale_gradients()
+        self.mesh.session.exchange.after_backward()
         if self._clock:
             self._clock.before_step(optimizer)
         self._has_gradients |= any(p.grad is not None for group in optimizer.param_groups for p in group["params"])

@@ -12,14 +12,14 @@ from contextlib import closing, suppress
 from types import TracebackType
 from typing import Any, ClassVar, NamedTuple, cast
 
+from ._clock.resuming import StepCount
+from ._clock.slowdown import Slowdown
 from ._hooks.bytecode import caller_checks
 from ._session import own_agent
 from ._session.connection import Connection
 from ._session.processes import importing_main
-from ._session.resuming import StepCount
 from ._session.second_model import Succession, explaining, interactive
 from ._session.session import Session
-from ._session.slowdown import Slowdown
 from ._session.stopping import Reason, Stopped, explain
 from .link import Refused
 from .model import Model
@@ -104,7 +104,7 @@ class Mesh:
             log.warning("the run is over (%s): the script ends instead of joining again", why)
             raise Stopped
         if previous is not None and same_agent:
-            self.session.clock.origin = previous.session.clock.origin
+            self.session.clock.continue_from(previous.session.clock)
         self.session.succession = Succession(previous, self)
         own = own_agent.at(self.session.address)
         try:

@@ -6,8 +6,8 @@ import pytest
 import starling
 import torch
 from clocked import clocked
-from starling._session import kinds, rates
-from starling._session.copies import Copies
+from starling._averaging.copies import Copies
+from starling._clock import kinds, rates
 from torch import nn, optim
 
 

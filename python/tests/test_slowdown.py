@@ -1,7 +1,7 @@
 """A peer that starling run --slow has slowed."""
 
 import pytest
-from starling._session import slowdown
+from starling._clock import slowdown
 
 
 class Clock:

@@ -19,6 +19,11 @@ ORDER = [
     "link",
     "model",
     "state",
+    "_checks",
+    "_clock",
+    "_restore",
+    "_exchange",
+    "_averaging",
     "_session",
     "mesh",
     "sampler",
@@ -31,20 +36,12 @@ ORDER = [
     "tree",
     "__init__",
     "_evaluation",
-    "_callbacks",
-    "_trainer_rows",
-    "_trainer_batches",
-    "_trainer_clock",
-    "huggingface",
-    "_lightning_batches",
-    "_lightning_clock",
-    "lightning",
-    "_keras",
-    "keras",
     "_auto",
+    "_frameworks",
     "_startup",
     "_selftest",
 ]
+FRAMEWORKS = {"huggingface", "lightning", "keras"}  # these public modules count as parts of _frameworks
 
 SOURCES = {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in sorted(PACKAGE.rglob("*.py"))}
 TREES = {module: ast.parse(path.read_text()) for module, path in SOURCES.items()}
@@ -52,7 +49,7 @@ HOOKS = [name.removeprefix("_hooks.") for name in SOURCES if re.fullmatch(r"_hoo
 
 
 def part(module):
-    return module.partition(".")[0]
+    return "_frameworks" if module in FRAMEWORKS else module.partition(".")[0]
 
 
 def imported(module):
@@ -83,6 +80,12 @@ def test_imports_follow_the_order():
     assert [(a, b) for a in SOURCES for b in dependencies(a) if rank[part(b)] > rank[part(a)]] == []
 
 
+def test_only_a_framework_imports_its_own_modules():
+    for framework in FRAMEWORKS:
+        own = {module for module in SOURCES if framework in module.split(".")}
+        assert [module for module in SOURCES.keys() - own if own.intersection(dependencies(module))] == []
+
+
 def test_no_subpackage_has_an_import_circle():
     left = {module: set(dependencies(module)) for module in SOURCES}
     while leaves := [module for module, needs in left.items() if not needs & left.keys()]:
@@ -102,6 +105,17 @@ def test_only_mesh_uses_its_private_members():
         if not (module == "state" and ast.unparse(node.value) == "previous")  # which is a State there
     ]
     assert uses == []
+
+
+def test_only_the_clock_assigns_its_attributes():
+    assignments = [
+        f"{module}: {ast.unparse(node)}"
+        for module in SOURCES.keys() - {"_clock.clock", "_data.shares"}  # a share has a counter of that name
+        for node in ast.walk(TREES[module])
+        if isinstance(node, ast.Attribute) and not isinstance(node.ctx, ast.Load)
+        if re.search(r"[Cc]lock\.", ast.unparse(node))
+    ]
+    assert assignments == []
 
 
 def private_members(module):

@@ -1,7 +1,7 @@
 """Counting the steps of a peer with a smaller batch."""
 
 from starling._agent import board
-from starling._session.units import Shape, Unit, rows_of
+from starling._clock.units import Shape, Unit, rows_of
 from torch.utils.data import BatchSampler, DataLoader
 
 

@@ -34,7 +34,7 @@ def may_write(path: Any) -> bool:
     return speaks
 
 
-def _restrict(cls: type, methods: str, path_of: Callable[[dict[str, Any]], Any]) -> None:
+def restrict(cls: type, methods: str, path_of: Callable[[dict[str, Any]], Any]) -> None:
     """Make some methods do nothing unless the peer may write. path_of gets their arguments by name."""
 
     def write(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
@@ -42,47 +42,6 @@ def _restrict(cls: type, methods: str, path_of: Callable[[dict[str, Any]], Any])
 
     for name in methods.split():
         around(cls, name, write)
-
-
-def huggingface(module: Any) -> None:
-    """Patch the module of the Trainer."""
-
-    def on_save(original: Callable[..., Any], handler: Any, args: Any, state: Any, control: Any, **given: Any) -> Any:
-        control.should_save = False
-        return original(handler, args, state, control, **given) if may_write(args.output_dir) else control
-
-    _restrict(
-        module.Trainer,
-        "_save_checkpoint _load_best_model save_model save_state save_metrics create_model_card",
-        lambda call: call.get("output_dir") or call["self"].args.output_dir,
-    )
-    _restrict(module.TrainingArguments, "should_save", lambda call: call["self"].output_dir)  # it also deletes
-    around(module.CallbackHandler, "on_save", on_save)
-
-
-def lightning(package: Any) -> None:
-    """Patch one of Lightning's two packages."""
-    saves = "_save_topk_checkpoint _save_last_checkpoint"
-    _restrict(package.callbacks.ModelCheckpoint, saves, lambda call: call["self"].dirpath)
-    for logger in package.loggers.CSVLogger, package.loggers.TensorBoardLogger:
-        _restrict(logger, "log_hyperparams log_metrics save", lambda call: call["self"].save_dir)
-
-
-def lightning_cli(module: Any) -> None:
-    """Patch the callback that writes config.yaml, and fails if another peer has done so."""
-    _restrict(module.SaveConfigCallback, "setup", lambda call: call["trainer"].log_dir)
-
-
-def keras(package: Any) -> None:
-    """Patch Keras."""
-    _restrict(package.callbacks.ModelCheckpoint, "_save_model", lambda call: call["self"].filepath)
-    _restrict(package.Model, "save", lambda call: call.get("filepath"))
-
-
-def accelerate(package: Any) -> None:
-    """Patch accelerate."""
-    _restrict(package.Accelerator, "save_state", lambda call: call.get("output_dir") or call["self"].project_dir)
-    _restrict(package.Accelerator, "save_model", lambda call: call.get("save_directory"))
 
 
 def tensorboard(module: Any) -> None:

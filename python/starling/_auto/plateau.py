@@ -29,17 +29,6 @@ def torch(package: Any) -> None:
     around(package.optim.lr_scheduler.ReduceLROnPlateau, "step", plateaus.step)
 
 
-def keras(package: Any) -> None:
-    """Patch the callback."""
-
-    def write(callback: Any, rates: list[float]) -> None:
-        callback.model.optimizer.learning_rate = rates[0]
-
-    plateaus = Plateaus("keras", lambda callback: [float(callback.model.optimizer.learning_rate.numpy())], write)
-    around(package.callbacks.ReduceLROnPlateau, "on_train_begin", plateaus.begin)
-    around(package.callbacks.ReduceLROnPlateau, "on_epoch_end", plateaus.step)
-
-
 class Plateaus:
     """The schedulers of one class. Each keeps its own best score, for the case that its peer takes over."""
 

@@ -20,9 +20,9 @@ import numpy as np
 import torch
 from torch.utils import data
 
+from .._checks.splits import ROWS, first_rows
+from .._clock.limits import whole_passes
 from .._hooks import samplers, source
-from .._session.limits import whole_passes
-from .._session.splits import ROWS, first_rows
 from ..mesh import Mesh
 from .parts import Parts
 from .sharding import views_of

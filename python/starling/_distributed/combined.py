@@ -14,8 +14,8 @@ import torch
 from .._agent import archive
 from .._agent.spans import Span
 from .._agent.stream import CHUNK, Stream
+from .._checks.watch import local
 from .._devices.transfers import batches
-from .._session.watch import local
 from ..link import Link
 from ..model import DTYPE_NAMES, Model
 from .division import Division, Piece

@@ -12,9 +12,9 @@ import numpy as np
 import torch
 
 from .._agent.archive import bytes_of
+from .._checks.watch import local, sample
 from .._devices import transfers
 from .._devices.host import fetch
-from .._session.watch import local, sample
 from ..link import Refused
 from ..model import DTYPE_NAMES
 from .division import Box, Slice, cut, size_of, whole

@@ -16,8 +16,8 @@ from typing import Any
 import numpy as np
 
 from .._agent import board
-from .._session.clock import Clock
-from .._session.watch import is_private
+from .._checks.watch import is_private
+from .._clock.clock import Clock
 from ..mesh import Mesh
 
 OWN_BATCHES = 8  # in a window

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from operator import length_hint
 from typing import Any
 
+from .._clock.portions import Batch
 from .._hooks.accelerator import Counter
-from .._session.portions import Batch
 from ..mesh import Mesh
 from . import sharing
 from .loop import Loop
@@ -39,7 +39,10 @@ class Accumulation:
         portion = clock.portion if self._offers and not whole and clock.skips else None
         trained = sharing.trained_by(self._loop.optimizers)
         batch = Batch(sharing.layout_of(self._loader, size, self.splits), portion, count, epoch, trained)
-        clock.batch = batch if self._offers else None
+        if self._offers:
+            clock.offer_batch(batch)
+        else:
+            clock.withdraw_batch()
         self._loop.gradients.scale(trained, batch.weight / batch.noise)
         return batch
 
@@ -126,4 +129,4 @@ class Flat(Accumulation):
         elif self._loop.schedules.moved:
             self._decline("it steps a scheduler after each micro-batch")
         if not self._offers:
-            self._mesh.session.clock.batch = None
+            self._mesh.session.clock.withdraw_batch()

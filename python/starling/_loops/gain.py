@@ -5,18 +5,19 @@ from __future__ import annotations
 import weakref
 from typing import Any
 
+from .._checks.watch import ModuleWatch, local
+from .._clock import rates
 from .._hooks import step
-from .._session import rates
-from .._session.clock import Clock
-from .._session.watch import ModuleWatch, local
+from .._session.session import Session
 from ..mesh import Mesh
 
 
 class RateGain:
     """Multiplies the learning rates of PyTorch's optimizers during their steps."""
 
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
+    def __init__(self, session: Session) -> None:
+        self._clock = session.clock
+        self._exchange = session.exchange
         self._gain = rates.Gain()
         self._stepping: Any = None  # the outermost optimizer; it may pass its rates on to an inner one
 
@@ -27,10 +28,8 @@ class RateGain:
             clock.batch.end_work()
         if self._stepping is None and rates.adjustable([optimizer]):
             self._stepping = optimizer
-            clock.rate = max(clock.rate or 0.0, clock.rates.largest([optimizer]) or 0.0)
-            clock.momentum = rates.momentum_of(optimizer)
-            if clock.batch:
-                clock.moments.before_step(optimizer, clock.batch, clock.reading.gain)
+            clock.record_optimizer(optimizer)
+            self._exchange.before_optimizer(optimizer)
             self._gain.apply(optimizer, clock.reading.gain, clock.noise)
 
     def after_step(self, optimizer: Any = None) -> None:
@@ -57,7 +56,7 @@ def watch(optimizer: Any) -> None:
 
 def _before(optimizer: Any) -> bool:
     loop = Mesh.current.session.loop if Mesh.current and "mesh" not in vars(optimizer) else None
-    return loop is None or bool(loop.before_step(optimizer))
+    return loop is None or loop.before_step(optimizer)
 
 
 def _after(optimizer: Any, _loss: Any) -> None:

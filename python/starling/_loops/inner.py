@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from ..mesh import Mesh
 from .cycle import Cycle
+from .loop import running
 
 T = TypeVar("T")
 
@@ -30,7 +31,7 @@ def accumulate(count: int, loader: Any = None, *, share_rows: bool = False) -> I
     if share_rows and (count > 1 or loader is None):
         raise ValueError("share_rows divides one batch: call starling.accumulate(1, loader, share_rows=True)")
     mesh = Mesh.current
-    loop = mesh.session.loop if mesh else None
+    loop = running()
     if mesh is None or loop is None or not loop.optimizers or loop.flat:
         return _all(count, loader)
     if id(loader) not in loop.nested:
@@ -54,7 +55,7 @@ def enumerate(batches: Iterable[T], start: int = 0) -> Iterator[tuple[int, T]]:
     holds after its last micro-batch.
     """
     for index, batch in builtins.enumerate(batches):
-        loop = Mesh.current.session.loop if Mesh.current else None
+        loop = running()
         yield start + (loop.passes.take_number(index) if loop and loop.passes else index), batch
 
 

@@ -9,10 +9,10 @@ import weakref
 from collections import deque
 from typing import Any
 
+from .._checks.watch import ModuleWatch
+from .._clock import rates
+from .._clock.limits import Limit
 from .._hooks import heap
-from .._session import rates
-from .._session.limits import Limit
-from .._session.watch import ModuleWatch
 from ..mesh import Mesh
 from . import counting, gain
 from .schedules import Schedules
@@ -40,7 +40,7 @@ class Loop:
         if mesh.session.loop is not None:
             mesh.session.loop.close()
         optimizers, schedulers = _find(mesh)
-        self._rates = gain.RateGain(self._clock) if rates.adjustable(optimizers) else None
+        self._rates = gain.RateGain(mesh.session) if rates.adjustable(optimizers) else None
         self._found = optimizers
         self._watch(optimizers)
         self.gradients = gain.GradientScale()
@@ -175,7 +175,8 @@ class Loop:
             self.bypassed = True
             self.close()
         elif steps:
-            self._clock.stride, self.stepped = 0 if self.stepped else max(1, self._since), True
+            self._clock.end_step(stride=0 if self.stepped else max(1, self._since))
+            self.stepped = True
             self._keep_count()
             self._clock.limit(self.limit)
 
@@ -197,7 +198,7 @@ class Loop:
         self._unshared = self._unshared + 1 if has_company and not shares else 0
         offers_rows = divisible and clock.batch is not None and clock.batch.splits
         if self._unshared > (MAX_TIMED if offers_rows else 0):
-            clock.takes_all = True
+            clock.take_all_steps()
 
     def _check_alternation(self) -> None:
         """A test of the step number also holds for skipped ones, so an optimizer behind it would step too often."""
@@ -225,6 +226,12 @@ class Loop:
     def _watch(self, optimizers: list[Any]) -> None:
         for optimizer in optimizers if self._rates else ():
             gain.watch(optimizer)
+
+
+def running() -> Loop | None:
+    """Return the loop that follows the clock of the current mesh, if there is one."""
+    loop = Mesh.current.session.loop if Mesh.current else None
+    return loop if isinstance(loop, Loop) else None
 
 
 def _find(mesh: Mesh) -> tuple[list[Any], list[Any]]:

@@ -9,10 +9,10 @@ from contextlib import closing
 from itertools import chain, islice, takewhile
 from typing import Any
 
+from .._clock.limits import whole_passes
+from .._clock.units import rows_of
 from .._data.shares import undivided
 from .._hooks import accelerator
-from .._session.limits import whole_passes
-from .._session.units import rows_of
 from ..mesh import Mesh
 from .cycle import Cycle
 from .loop import Loop
@@ -100,7 +100,8 @@ class Passes:
             if not batch:
                 return
             clock = self._mesh.session.clock
-            clock.rows = clock.rows or rows_of(self._loader, batch[0]) * self._accumulation
+            if not clock.rows:
+                clock.learn_rows(rows_of(self._loader, batch[0]) * self._accumulation)
             epoch, first, self._begun = self._epoch, not self._begun, True
             index = upcoming % self._size
             skipped = min(self._loop.enter(upcoming), index)

@@ -124,7 +124,7 @@ def _own(mesh: Mesh, total: int, steps_in_one: int) -> Iterator[int]:
                 return
             yield i
     finally:
-        clock.origin = min(mesh.steps, clock.origin + total * steps_in_one)
+        clock.end_own_loop(total * steps_in_one, mesh.steps)
 
 
 def _epochs(total: int, loader: Any, accumulation: int, splits: bool, skip: bool | None) -> Iterator[int]:

@@ -11,8 +11,8 @@ from collections import deque
 from fractions import Fraction
 from typing import Any
 
+from .._clock import rates
 from .._devices.settings import assign
-from .._session import rates
 
 WINDOWS = 3  # optimizer steps in each of which a scheduler must have moved to count as per-step
 PER_EPOCH = ("StepLR", "MultiStepLR", "ExponentialLR")  # the usual use of these classes in a loop over epochs

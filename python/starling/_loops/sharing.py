@@ -11,11 +11,11 @@ from typing import Any
 
 import torch
 
+from .._checks.watch import is_private
+from .._clock.portions import Batch, Layout
+from .._clock.units import rows_of
 from .._data.sharding import views_of
 from .._hooks import samplers
-from .._session.portions import Batch, Layout
-from .._session.units import rows_of
-from .._session.watch import is_private
 from ..mesh import Mesh
 from ..sampler import DistributedSampler
 from .cycle import Cycle

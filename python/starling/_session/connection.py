@@ -90,8 +90,7 @@ class Connection:
         self.session.result.path = welcome.get("result", "") if self._model.supports_spans else ""
         mesh.run, mesh.peer, mesh.name = (welcome.get(key, "") for key in ("run", "peer", "name"))
         mesh.seed = welcome.get("seed", 0)
-        clock = self.session.clock
-        clock.reading = clock.reading._replace(clocked=bool(welcome.get("clocked")), sharing="sharing" in welcome)
+        self.session.clock.attach(welcome)
         self._mode = parameters
         self.in_place = welcome.get("in_place", False)
         self._has_last_turn = self.in_place or "result" in welcome
@@ -138,8 +137,8 @@ class Connection:
         fields.update(self.session.late.take_loss())
         self.send_figures(link)
         if link is self.link:
-            steps = self.session.clock.unit.count(self.session.late.discount(steps)) if self.session.clock.stride else 0
-            fields.update(self.session.clock.fields(steps))
+            steps = self.session.clock.count(self.session.late.discount(steps)) if self.session.clock.stride else 0
+            fields.update(self.session.clock.report(steps))
         self.waits = True
         link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)
 
@@ -272,7 +271,7 @@ class Connection:
         if not session.stopped and not isinstance(error, Refused):
             edited = error is None and self.edited()
             if error is None and not edited:
-                session.remove_patterns()
+                session.exchange.finish()
             agrees = not edited or session.decision.ends_together
             if error is None and agrees and not session.replaced and self._has_last_turn:
                 with session.decision.leaving(edited):
@@ -306,8 +305,8 @@ class Connection:
         try:
             self._model.give()
             self._model.before_turn(0)
-            self.session.prepare_parameters()
-            link.send("step", steps=0, last=True, **self.session.clock.fields(0))
+            self.session.exchange.prepare_turn(0, self.session.optimized)
+            link.send("step", steps=0, last=True, **self.session.clock.report(0))
             self.session.after_turn(self.listen(link))
         except (Refused, OSError) as error:
             self.session.result.path = ""

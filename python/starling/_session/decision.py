@@ -8,8 +8,8 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from .._agent import board
+from .._clock.clock import Clock
 from ..model import Model
-from .clock import Clock
 from .member import Member
 
 

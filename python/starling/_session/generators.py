@@ -16,8 +16,8 @@ from typing import Any
 
 import numpy as np
 
+from .._checks.watch import ModuleWatch, is_private
 from .member import Member
-from .watch import ModuleWatch, is_private
 
 log = logging.getLogger("starling")
 

@@ -1,7 +1,8 @@
-"""The type by which the parts of a session refer to their Mesh, whose module they cannot import."""
+"""The types by which a session refers to its Mesh, its loop and its data, whose modules it cannot import."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Protocol
 
 from ..model import Model
@@ -26,3 +27,24 @@ class Member(Protocol):
     @property
     def model(self) -> Model:
         """The tensors that the agent works on."""
+
+
+class Loop(Protocol):
+    """A plain loop that follows the clock. _loops.loop implements and documents it."""
+
+    @property
+    def optimizers(self) -> list[Any]: ...
+    def before_step(self, optimizer: Any) -> bool: ...
+    def after_step(self, optimizer: Any) -> None: ...
+    def before_turn(self, steps: int) -> None: ...
+    def after_turn(self) -> None: ...
+    def close(self) -> None: ...
+
+
+class Coverage(Protocol):
+    """The record of the samples that the peers have trained. _data.coverage implements and documents it."""
+
+    def begin_loader(self, loader: Any) -> None: ...
+    def draw(self, sampler: Any, original: Iterator[list[int]]) -> Iterator[list[int]]: ...
+    def step(self) -> dict[str, Any]: ...
+    def after_turn(self) -> None: ...

@@ -4,25 +4,31 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._agent import archive
 from .._agent.stream import Stream
 from .._agent.zero import MasterPartition
+from .._checks.watch import ModuleWatch, is_private, watch_of
+from .._clock import kinds
+from .._clock.clock import Clock
+from .._clock.rates import Rates
+from .._clock.resuming import LateSchedules
+from .._devices.late import Late
+from .._exchange import Exchange
 from .._hooks.signals import Termination
 from ..model import Model
 from ..state import State
-from . import kinds
-from .clock import ROUNDING, Clock
 from .decision import Decision
 from .generators import Generators
-from .late import Late
-from .member import Member
-from .rates import Rates
+from .member import Coverage, Loop, Member
 from .result import Result
-from .resuming import LateSchedules
 from .second_model import Succession
-from .watch import ModuleWatch, is_private, watch_of
+
+if TYPE_CHECKING:  # they import PyTorch
+    from .._averaging.copies import Copies
+    from .._checks.fingerprints import Fingerprints
+    from .._restore.unregistered import Unregistered
 
 
 class Session:
@@ -43,7 +49,7 @@ class Session:
         self.checked = False  # the script reads Mesh.stopped
         self.steps = 0  # of this peer in the run
         self.steps_read = False  # the script has read Mesh.steps
-        self._late: LateSchedules | None = None
+        self._schedules: LateSchedules | None = None
         self.late = Late(model)
         self.loss: Any = None  # from Mesh.log, for the next step
         self.optimized = False  # an optimizer or a trainer reports the steps
@@ -53,30 +59,30 @@ class Session:
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
         self.clock = Clock(Rates(self.late))
         self.decision = Decision(mesh, self.clock)
-        self.loop: Any = None  # of starling.steps or starling.epochs, while it follows the clock
+        self.loop: Loop | None = None  # of starling.steps or starling.epochs, while it follows the clock
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
-        self.copies: Any = None
-        self.fingerprints: Any = None
-        self.unregistered: Any = None
-        self.coverage: Any = None
-        self._averages: Any = None
-        self._stepped_from: float | None = None  # the clock before the step whose turn is under way
-        self._lasting: Any = None
+        self.exchange = Exchange()
+        self.copies: Copies | None = None
+        self.fingerprints: Fingerprints | None = None
+        self.unregistered: Unregistered | None = None
+        self.coverage: Coverage | None = None
         self._process = os.getpid()
         if socket and isinstance(self.watch, ModuleWatch):
-            from .copies import Copies
-            from .fingerprints import Fingerprints
-            from .lasting import Lasting
-            from .moving import MovingAverages
-            from .unregistered import Unregistered
+            self._add_pytorch_parts(self.watch)
 
-            self.copies = mesh.state._copies = Copies(self.watch.tensors())
-            if not is_private(self.watch):  # checksums of the data have no noise
-                self.fingerprints = Fingerprints(self.watch.module, mesh.state, self.late)
-            self.unregistered = Unregistered(self.watch.module, mesh.state)
-            self._averages = MovingAverages(self.watch.module)
-            self._lasting = Lasting(model.averaged_parameters(), self.late)
+    def _add_pytorch_parts(self, watch: ModuleWatch) -> None:
+        from .._averaging.copies import Copies
+        from .._averaging.exchange import Averaging
+        from .._checks.fingerprints import Fingerprints
+        from .._restore.unregistered import Unregistered
+
+        state = self.mesh.state
+        self.copies = state._copies = Copies(watch.tensors())
+        if not is_private(watch):  # checksums of the data have no noise
+            self.fingerprints = Fingerprints(watch.module, state, self.late)
+        self.unregistered = Unregistered(watch.module, state)
+        self.exchange = Averaging(self.model, watch.module, self.copies, self.clock, self.late)
 
     @property
     def socket(self) -> str:
@@ -104,20 +110,18 @@ class Session:
             return {}
         if self.loop is not None:
             self.loop.before_turn(steps)
-        self.prepare_parameters()
+        self.exchange.prepare_turn(steps, self.optimized)
         if not steps:
             return {}
-        if self._lasting is not None:
-            self._lasting.check(self.optimized)
         if self.clock.reading.clocked and self.clock.rate is None:
-            self.clock.rate = self.clock.rates.largest(self.parts("param_groups"))
+            self.clock.record_rate(self.clock.rates.largest(self.parts("param_groups")))
         on_device = self.late.transfers is not None  # a comparison would wait for it
         if self.clock.reading.clocked and not self.clock.length and (on_device or self.watch.changed()):
-            self.clock.origin += steps  # a later loop that follows the clock must not lose these steps
-        if self._late is not None:
-            self._late.step()
+            self.clock.step_outside_loop(steps)
+        if self._schedules is not None:
+            self._schedules.step()
         elif self.steps_read and not self.process_trained and self.clock.reading.clocked and not self.clock.length:
-            self._late = LateSchedules(self.parts("get_last_lr"), self.steps)
+            self._schedules = LateSchedules(self.parts("get_last_lr"), self.steps)
         if self.unregistered is not None:
             self.unregistered.step(steps, follows_clock=self.clock.length > 0)
         self.process_trained = True
@@ -134,33 +138,13 @@ class Session:
         clock = self.clock
         for optimizer in self.parts("param_groups") if self.loop is None else self.loop.optimizers:
             clock.limit(kinds.limit_of(optimizer, clock.rate or 0, clock.step))
-        if self._averages is not None and clock.stride:
-            self._averages.before_turn()
-            self._stepped_from = clock.progress
-
-    def _move_averages(self) -> None:
-        start, self._stepped_from = self._stepped_from, None
-        if start is not None:
-            skipped = (self.clock.progress - start) / self.clock.stride - 1
-            self._averages.after_turn(skipped if skipped > ROUNDING else 0)
-
-    def prepare_parameters(self) -> None:
-        """Let the copies of the parameters follow from here on, and remove the patterns of after_mix."""
-        if self.copies is not None:
-            self.copies.before_turn()
-            if self._lasting.before_turn():
-                self.copies.follow()
-
-    def remove_patterns(self) -> None:
-        """Remove them when no further step follows."""
-        if self._lasting is not None and self._lasting.measuring:
-            self.prepare_parameters()
+        self.exchange.before_skip()
 
     def after_mix(self) -> None:
         """Check that the next step keeps the mix. In a process group, all ranks must have the mix by now."""
         goes_on = self.active and not self.stopped and not self.clock.reading.finished
-        if self._lasting is not None and goes_on and self._lasting.after_mix():
-            self.copies.follow()
+        if goes_on and self.exchange.after_mix():
+            self.update_copies()
             self.watch.mark()
             if self.loop is not None:
                 self.loop.after_turn()
@@ -169,8 +153,7 @@ class Session:
         """Take note of the parameters that the agent has left, and return changed."""
         if changed:
             self.update_copies()
-        self.clock.moments.after_turn(self.clock.reading.position, self.clock.portion)
-        self._move_averages()
+        self.exchange.after_turn()
         if self.coverage is not None:
             self.coverage.after_turn()
         self.watch.mark()

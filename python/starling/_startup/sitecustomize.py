@@ -14,24 +14,28 @@ from importlib.util import find_spec, module_from_spec
 from types import ModuleType
 from typing import Any
 
-_LIGHTNING = ["trainers.lightning", "folders.lightning"]
+_LIGHTNING = ["_frameworks.lightning.auto.attach", "_frameworks.lightning.auto.restrict"]
 
-# The functions of starling._auto that get each module after its import.
+# The functions of the package that get each module after its import.
 PATCHES = {
-    "torch": ["plain.watch", "plateau.torch"],
-    "transformers.trainer": ["trainers.huggingface", "folders.huggingface"],
+    "torch": ["_auto.plain.watch", "_auto.plateau.torch"],
+    "transformers.trainer": ["_frameworks.huggingface.auto.attach", "_frameworks.huggingface.auto.restrict"],
     "lightning.pytorch": _LIGHTNING,
     "pytorch_lightning": _LIGHTNING,
-    "lightning.pytorch.cli": ["folders.lightning_cli"],
-    "pytorch_lightning.cli": ["folders.lightning_cli"],
-    "keras": ["trainers.keras", "folders.keras", "plateau.keras"],
-    "accelerate": ["prepared.attach", "folders.accelerate"],
-    "huggingface_hub.hf_api": ["hub.restrict"],
-    "wandb": ["loggers.wandb"],
-    "mlflow.tracking._tracking_service.client": ["loggers.mlflow", "experiments.mlflow"],
-    "mlflow.models.model": ["loggers.mlflow_models"],
-    "torch.utils.tensorboard.writer": ["folders.tensorboard"],
-    "tensorboardX.writer": ["folders.tensorboard"],
+    "lightning.pytorch.cli": ["_frameworks.lightning.auto.restrict_cli"],
+    "pytorch_lightning.cli": ["_frameworks.lightning.auto.restrict_cli"],
+    "keras": [
+        "_frameworks.keras.auto.attach",
+        "_frameworks.keras.auto.restrict",
+        "_frameworks.keras.auto.follow_plateaus",
+    ],
+    "accelerate": ["_frameworks.accelerate.attach", "_frameworks.accelerate.restrict"],
+    "huggingface_hub.hf_api": ["_auto.hub.restrict"],
+    "wandb": ["_auto.loggers.wandb"],
+    "mlflow.tracking._tracking_service.client": ["_auto.loggers.mlflow", "_auto.experiments.mlflow"],
+    "mlflow.models.model": ["_auto.loggers.mlflow_models"],
+    "torch.utils.tensorboard.writer": ["_auto.folders.tensorboard"],
+    "tensorboardX.writer": ["_auto.folders.tensorboard"],
 }
 
 

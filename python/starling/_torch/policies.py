@@ -13,7 +13,7 @@ from typing import Any
 import torch
 from torch import nn
 
-from .._session import unfreezing
+from .._checks import unfreezing
 
 # A tensor with one of these policies is not declared to the agent.
 BASE = "base"  # compared by its hash

@@ -7,7 +7,7 @@ from typing import Any
 
 from torch import distributed
 
-from .._session.masters import is_partitioned
+from .._averaging.masters import is_partitioned
 from ..link import Refused
 from ..mesh import Mesh
 from ..model import Model

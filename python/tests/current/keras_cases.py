@@ -15,7 +15,7 @@ from keras import layers
 from mesh import Peer
 from restarts import Restarts
 from starling._agent.spans import Span
-from starling._keras.variables import Variables
+from starling._frameworks.keras.variables import Variables
 from starling.keras import MeshCallback, load_weights
 
 X = np.random.default_rng(0).normal(size=(32, 4)).astype("float32")

@@ -16,7 +16,7 @@ from agent import agent
 from forked import Host
 from mesh import PATIENCE
 from rank_forks import at_ranks, everywhere
-from starling._session import masters
+from starling._averaging import masters
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET, ROWS, Model
 from torch import nn

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 import torch
-from starling._session.late import Late
+from starling._devices.late import Late
 from torch.distributed.tensor import DTensor, Partial, init_device_mesh
 
 

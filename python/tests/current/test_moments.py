@@ -2,9 +2,9 @@
 
 import pytest
 import torch
-from starling._session.moments import SecondMoments
-from starling._session.portions import Batch, Layout, Portion
-from starling._session.rates import Gain
+from starling._averaging.moments import SecondMoments
+from starling._clock.portions import Batch, Layout, Portion
+from starling._clock.rates import Gain
 
 SIGNALS = torch.tensor([[0.0], [1.0], [10.0]])  # the gradient that all micro-batches have in common
 

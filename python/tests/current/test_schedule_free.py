@@ -3,8 +3,8 @@
 import pytest
 import schedulefree
 import torch
-from starling._session import kinds
-from starling._session.copies import Copies
+from starling._averaging.copies import Copies
+from starling._clock import kinds
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import accelerate
 import device
 import pytest
 import torch
-from starling._session.copies import SEARCH_STEPS, Copies
+from starling._averaging.copies import SEARCH_STEPS, Copies
 from torch import nn
 
 pytestmark = pytest.mark.skipif(not device.AVAILABLE, reason=device.UNAVAILABLE)

@@ -14,9 +14,9 @@ from forked import pair
 from mesh import PATIENCE
 from rank_forks import at_ranks, everywhere
 from starling import group
+from starling._checks.watch import local
 from starling._distributed.checks import combine
 from starling._distributed.local import Holdings
-from starling._session.watch import local
 from starling.group import COMPARED_STEPS
 from starling.pytorch import Module
 from torch import distributed, nn

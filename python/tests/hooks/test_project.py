@@ -30,7 +30,7 @@ def test_the_text_follows_scripts_and_imports(tmp_path, monkeypatch):
     ],
 )
 def test_only_later_code_unfreezes(tmp_path, lines, expected):
-    (tmp_path / "a.py").write_text(f"""from starling._session import unfreezing
+    (tmp_path / "a.py").write_text(f"""from starling._checks import unfreezing
 def ask(): print(unfreezing.is_expected())
 def thaw(): thaw.requires_grad = True
 {lines}""")

@@ -1,0 +1,141 @@
+"""Moves the step count, the schedule and the periodic work of a Hugging Face Trainer along the run's clock."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Sized
+from contextlib import suppress
+from typing import Any
+
+from ..._clock import rates
+from ..._clock.units import rows_of
+from ..._hooks.trainer import Overrides
+from ..._loops.gain import RateGain
+from ..._loops.numbers import Numbering
+from ..._session.session import Session
+
+log = logging.getLogger("starling")
+
+
+def can_follow(args: Any, optimizer: Any) -> bool:
+    """Report whether the gain would have an effect. Some optimizers update the model during the backward pass."""
+    in_backward = args.deepspeed or any(word in str(args.optim).lower() for word in ("lomo", "layerwise"))
+    return not in_backward and rates.adjustable([optimizer])
+
+
+class TrainerClock:
+    """The clock of one call of train.
+
+    The Trainer reads its data in whole passes, as without a mesh. An epoch of the run may therefore end within a pass.
+    """
+
+    def __init__(
+        self, session: Session, overrides: Overrides | None, args: Any, state: Any, given: dict[str, Any]
+    ) -> None:
+        """Begin at the run's position."""
+        clock = session.clock
+        self._clock, self._overrides, self._args = clock, overrides, args
+        self.gain = RateGain(session)
+        self._scheduler = given["lr_scheduler"]
+        self._per_epoch = 0  # unknown for a stream
+        if isinstance(given["train_dataloader"], Sized):
+            with suppress(TypeError):
+                self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
+        self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
+        self._numbering = Numbering()
+        self._held = 0  # steps by which global_step has stopped short of the run, for a checkpoint
+        self._shared = False  # the run has had other peers
+        clock.begin(state.max_steps, state.global_step)
+        clock.learn_rows(rows_of(given["train_dataloader"]) * args.gradient_accumulation_steps)
+        self.skipped_at_start = max(0, clock.step - state.global_step)
+        self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
+        if self._shifted:
+            with rates.quietly():
+                rates.advance(self._scheduler, self.skipped_at_start)
+            state.global_step = clock.step
+            self._set_epoch(state)
+            if overrides:
+                overrides.count_from(state.global_step)
+
+    def before_step(self, optimizer: Any) -> None:
+        """Give the step the rate of the run's position, with the gain."""
+        rates.advance(self._scheduler, self._held)
+        self.gain.before_step(optimizer)
+
+    def after_step(self, state: Any, control: Any, loss: Any, peers: int) -> None:
+        """Skip to the run's position, and ask for the work that was due on the way."""
+        self._shared |= peers > 1
+        seen, state.global_step = state.global_step, int(state.global_step)
+        before, ends_pass = state.global_step - 1, float(state.epoch).is_integer()
+        stop = self._next_stop(state)
+        skipped = stop - state.global_step
+        rates.advance(self._scheduler, skipped - self._held)
+        self._held = self._clock.step - stop
+        if skipped > 0:
+            state.global_step += skipped
+            self._shifted = True
+            if self._overrides and loss is not None:  # the Trainer divides by the difference of global_step
+                self._overrides.add_loss(loss.nan_to_num(0, 0, 0) * skipped)
+        if not self._shifted:
+            return
+        self._set_epoch(state)
+        last = state.global_step >= state.max_steps
+
+        def passed(interval: int) -> bool:
+            return bool(interval and interval > 0 and state.global_step // interval > before // interval)
+
+        args, may_evaluate = self._args, self._args.eval_delay <= state.global_step
+        for flag, strategy, interval, at_end, allowed in (
+            ("should_log", args.logging_strategy, state.logging_steps, False, True),
+            ("should_evaluate", args.eval_strategy, state.eval_steps, last, may_evaluate),
+            ("should_save", args.save_strategy, state.save_steps, last, True),
+        ):
+            due = allowed and (at_end or passed(interval))
+            # The Trainer's own test also holds for the numbers that the previous step has skipped and dealt with.
+            if strategy == "steps" and (due or (interval and seen % interval == 0)):
+                setattr(control, flag, due)
+        # The script's callbacks test this number too.
+        state.global_step = self._numbering.next(state.global_step, max(0, skipped), last=last)
+        control.should_training_stop |= last
+        self._epoch_due = passed(self._per_epoch)
+        self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop
+        if self._epoch_done:
+            self._request_epoch_work(state, control, True)
+
+    def _next_stop(self, state: Any) -> int:
+        """Return the run's step, or that of a checkpoint on the way, which then has the name that it has alone."""
+        step, strategy = self._clock.step, self._args.save_strategy
+        interval = state.save_steps if strategy == "steps" else self._per_epoch if strategy == "epoch" else 0
+        if not interval or step == self._clock.length or self._clock.portion:  # a shared batch depends on the step
+            return step
+        checkpoint = step - step % int(interval)
+        return checkpoint if checkpoint >= state.global_step else step
+
+    def after_pass(self, state: Any, control: Any) -> None:
+        """Cancel the Trainer's work after a pass over its data, unless an epoch of the run has ended too."""
+        wanted = (self._epoch_due or control.should_training_stop) and not self._epoch_done
+        if self._shifted and self._per_epoch and not wanted:
+            self._request_epoch_work(state, control, False)
+
+    def after_training(self, state: Any) -> None:
+        """Warn if the Trainer has loaded a checkpoint of this peer over the run's final model."""
+        best = state.best_model_checkpoint
+        if self._shared and self._args.load_best_model_at_end and best and not best.endswith(f"-{state.global_step}"):
+            log.warning(
+                "load_best_model_at_end has replaced the run's final model with this peer's %s, so the peers' models "
+                "now differ: use the model of one peer, or turn the option off",
+                best,
+            )
+
+    def _request_epoch_work(self, state: Any, control: Any, wanted: bool) -> None:
+        if self._args.logging_strategy == "epoch":
+            control.should_log = wanted
+        if self._args.eval_strategy == "epoch":
+            control.should_evaluate = wanted and self._args.eval_delay <= state.epoch
+        if self._args.save_strategy == "epoch":
+            control.should_save = wanted
+
+    def _set_epoch(self, state: Any) -> None:
+        if self._per_epoch:
+            state.epoch = state.global_step / self._per_epoch
