@@ -3,11 +3,11 @@
 // testdata has a folder for each release, named by its commit. Do not regenerate a fixture to make a test pass. The
 // lists and packets of a release are only those that it added.
 //
-//	stored/             configurations, keys, checkpoints, address books, event logs, predictions and run folders
+//	stored/             configurations, keys, checkpoints, address books, event logs, predictions, run folders, splits
 //	report.csv          the report of the testnet's run folder
 //	surface.txt         commands, flags, configuration keys, recipes, metrics, routes and Python names
 //	api.txt             the Go API, one declaration, field or method per line
-//	wire/               one packet of each kind in wire version 3
+//	wire/               one packet of each kind in wire versions 3 and 4
 //	python-modules.txt  the paths of Python modules
 //	invitation.txt      an invitation
 //

@@ -26,6 +26,7 @@ const (
 	first  = "cc5144126e91"
 	second = "9adf36b573a1"
 	third  = "cc14d165ea3b"
+	fourth = "f0e121ae99b2"
 )
 
 // programDir is the folder of the binary under test.
@@ -115,7 +116,11 @@ func read(t *testing.T, path ...string) string {
 // recorded returns a list of the first release, followed by what the later releases added to it.
 func recorded(t *testing.T, name string) string {
 	t.Helper()
-	return read(t, "testdata", first, name) + read(t, "testdata", second, name) + read(t, "testdata", third, name)
+	var all strings.Builder
+	for _, release := range []string{first, second, third, fourth} {
+		all.WriteString(read(t, "testdata", release, name))
+	}
+	return all.String()
 }
 
 func lines(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }

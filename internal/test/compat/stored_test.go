@@ -41,6 +41,10 @@ var peers = []struct {
 	{third, "mesh-trickle", "a", 329, "accuracy", 0.9611111111111111},
 	{third, "sites", "a", 1976, "accuracy", 0.95},
 	{third, "sites", "b", 1968, "accuracy", 0.9666666666666667},
+	{fourth, "mesh-auto", "a", 256, "accuracy", 0.95},
+	{fourth, "mesh-trickle", "a", 272, "accuracy", 0.9361111111111111},
+	{fourth, "sites", "a", 2000, "accuracy", 0.95},
+	{fourth, "sites", "b", 2000, "accuracy", 0.9666666666666667},
 }
 
 // progress is the part of a checkpoint's machine.json that the third release added.
@@ -117,11 +121,13 @@ func TestModelsScoreAsRecorded(t *testing.T) {
 // The stored schema of a table turns new rows, with empty cells and unknown categories, into the same predictions.
 func TestTablesPredictAsRecorded(t *testing.T) {
 	t.Parallel()
-	dir := stored(t, third, "sites")
-	for _, checkpoints := range []string{"a.checkpoints", "b.checkpoints"} {
-		got := output(t, starling(t, dir, "model", "predict", checkpoints, "new.csv"))
-		if want := read(t, dir, "new.expected"); got != want {
-			t.Errorf("%s predicts\n%swant\n%s", checkpoints, got, want)
+	for _, release := range []string{third, fourth} {
+		dir := stored(t, release, "sites")
+		for _, checkpoints := range []string{"a.checkpoints", "b.checkpoints"} {
+			got := output(t, starling(t, dir, "model", "predict", checkpoints, "new.csv"))
+			if want := read(t, dir, "new.expected"); got != want {
+				t.Errorf("%s: %s predicts\n%swant\n%s", release, checkpoints, got, want)
+			}
 		}
 	}
 }
@@ -159,7 +165,7 @@ func TestCheckpointsResume(t *testing.T) {
 				noAddressBook, fmt.Sprint("--set=train.stop.steps=", limit)))
 			checkResumed(t, dir, p.name, p.steps)
 			after := progressOf(t, dir, p.name+".checkpoints")
-			if p.release == third {
+			if p.release != first && p.release != second {
 				checkLineage(t, before, after)
 			}
 			if hasClock := before.Job.Position > 0; hasClock && after.Job.Position != float64(limit) {
@@ -202,6 +208,7 @@ func TestInvitationsOpen(t *testing.T) {
 			"released-mesh-auto", "7a0b-5a95", "/ip4/127.0.0.1/tcp/24101/p2p/12D3KooWG9oTR2S",
 			`goal: "sooner"`, "compress: true", `balance: "samples"`,
 		},
+		fourth: {"released-mesh-auto", "5bd5-dade", "/ip4/127.0.0.1/tcp/36353/p2p/12D3KooWBgzWZug", `batches: "auto"`},
 	} {
 		dir := t.TempDir()
 		out, log := run(t, starling(t, dir, "join", "--no-start", lines(read(t, "testdata", release, "invitation.txt"))[0]))
@@ -248,8 +255,8 @@ func TestEventLogsReadWhole(t *testing.T) {
 		}
 		return err
 	}))
-	if logs != 42 {
-		t.Errorf("found %d logs, want 42", logs)
+	if logs != 57 {
+		t.Errorf("found %d logs, want 57", logs)
 	}
 }
 
@@ -269,7 +276,9 @@ func cells(t *testing.T, text string) map[string]string {
 
 func TestRunFolderReports(t *testing.T) {
 	t.Parallel()
-	lastPlots := map[string]string{first: "waits-dpsgd", second: "influence-trickle", third: "waits-coded"}
+	lastPlots := map[string]string{
+		first: "waits-dpsgd", second: "influence-trickle", third: "waits-coded", fourth: "waits-coded",
+	}
 	for release, last := range lastPlots {
 		dir := stored(t, release, "testnet")
 		run(t, starling(t, dir, "report", "runs"))
@@ -292,6 +301,7 @@ func TestManifestsRun(t *testing.T) {
 	checkManifestsRun(t, first, "runs/2026-12-24T18-28-26-released-net/", 0.83)
 	checkManifestsRun(t, second, "runs/2026-12-26T19-01-25-released-net/", 0.81)
 	checkManifestsRun(t, third, "runs/2026-12-30T14-15-28-released-net/", 0.70)
+	checkManifestsRun(t, fourth, "runs/2027-01-02T07-11-02-released-net/", 0.35)
 }
 
 // checkManifestsRun runs a stored manifest and its copy in a run folder. Every run must reach the given accuracy.

@@ -25,6 +25,32 @@ func testFormat() wire.Format {
 // fragmentFormat is the format of the packets that carry data of a fragment.
 var fragmentFormat = wire.Format{Params: 1 << 16, Fragments: true}
 
+// fourthPackets are the values of the packets that the fourth release added. They have wire version 4.
+func fourthPackets() map[string]wire.Packet {
+	batch := protocol.Contribution{
+		Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Spare: true, Peers: 5, Span: 2,
+		Layout: protocol.Layout{MicroBatches: 4, Rows: 32, Splits: true}, Cost: protocol.Cost{Fixed: 7, Work: 9},
+	}
+	return map[string]wire.Packet{
+		"estimate-portion": wire.Frame{Message: consensus.Estimate{
+			Seq: 1, Params: []float32{1, -2, 3.5}, Position: 2.5, Batch: batch,
+		}},
+		"fragment-portion": wire.Frame{Message: consensus.Fragment{
+			Kind: protocol.FragmentStatus, Phase: 2, Position: 2.5, Batch: batch,
+		}},
+		"progress-coverage": wire.Frame{Message: consensus.Progress{
+			Stage: protocol.StageTraining, Coverage: protocol.Coverage{Samples: 4800, Key: 7, Parts: 10, Missing: "\xf0\x03"},
+		}},
+		"agreement": wire.Frame{Message: consensus.Agreement{
+			Activity: 1, Peers: []protocol.PeerState{{Peer: "a", Standing: protocol.Confirmed}},
+			Final: &protocol.Final{
+				Total: 600, Shortfall: 2, StoppedAt: 5, Source: "a", Contributors: []consensus.Peer{"a", "b"},
+				Parts: []uint64{3, 4}, Hash: protocol.HashOf([]uint64{3, 4}),
+			},
+		}},
+	}
+}
+
 // thirdPackets are the values of the packets that the third release added.
 func thirdPackets() map[string]wire.Packet {
 	return map[string]wire.Packet{
@@ -129,6 +155,11 @@ func TestWireVersion3(t *testing.T) {
 			Seq: 1, Kind: protocol.FragmentMissing, ID: 4, Phase: 2, Data: []byte{1},
 		}},
 	})
+}
+
+func TestWireVersion4(t *testing.T) {
+	t.Parallel()
+	checkPackets(t, fourth, testFormat(), fourthPackets())
 }
 
 // A compressor has choices, so only the decoding of a compressed answer is fixed.
