@@ -64,7 +64,7 @@ def with_trl(options: dict[str, Any], seed: int, rank: int) -> tuple[Any, Callab
     import datasets
     import trl
 
-    from benchmarks.finetune.task import Task
+    from benchmarks.common.finetune import Task
 
     task = Task("lora", seed, MODEL, rank)
     rows = datasets.Dataset.from_dict({"input_ids": task.train.tolist()})

@@ -8,7 +8,6 @@ import os
 import re
 import resource
 import shutil
-import signal
 import socket
 import subprocess
 import tempfile
@@ -120,10 +119,6 @@ class Agent:
         if code is None:
             self.peak = max(self.peak, memory(f"{self._process.pid}/status", "RssAnon"))
         return code is None
-
-    def interrupt(self) -> None:
-        """End the run as Ctrl-C does."""
-        self._process.send_signal(signal.SIGINT)
 
     def close(self) -> None:
         """Kill the agent, which also ends its script, and keep its logs if that was requested."""

@@ -14,7 +14,7 @@ import time
 import starling
 
 from benchmarks.common.agents import memory
-from benchmarks.finetune.task import Task, resident
+from benchmarks.common.finetune import Task, resident
 from benchmarks.speedup.loops import Pacer, fingerprint
 
 PARTS, WARM_UP = 6, 0.05

@@ -4,6 +4,9 @@ make build && python3 -m benchmarks.large --parameters 25M 100M 250M --peers 2
 
 Needs Linux, NumPy and Go. Checkpoints go to $TMPDIR, which should be on a disk with room for three per peer.
 Each cell shows the worst peer, as the median of some rounds.
+
+With --gain, which needs PyTorch, the peers have a new run's settings and follow the clock. The model takes a random
+walk, so the variance between the peers shows how many steps are not averaged, without the agent's counters.
 """
 
 from __future__ import annotations
@@ -14,7 +17,11 @@ import math
 import re
 import subprocess
 import sys
+from collections.abc import Iterable
 from statistics import mean, median
+from typing import Any
+
+import numpy as np
 
 from benchmarks import ROOT
 from benchmarks.common import agents
@@ -34,6 +41,14 @@ ROWS = {  # with their formats
     "checkpoint": "{:,.0f} MB",
     "checkpoint / (model + optimizer state)": "{:.3f}",
     "longest pause for a checkpoint": "{:.2f} s",
+}
+GAIN_ROWS = {
+    "steps per exchange of the whole model": "{:.1f}",
+    "steps that are not averaged": "{:.1f}",
+    "pause after a step": "{:.1%}",
+    "ending": "{:.1f} s",
+    "speed-up": "{:.2f}x",
+    "agent's peak memory": "{:,.0f} MB",
 }
 
 
@@ -67,7 +82,7 @@ def exchange_period(peer: Agent, window: range) -> float:
     return len(window) / models if models else math.inf
 
 
-def measure(options: argparse.Namespace, parameters: int) -> dict[str, float]:
+def measure(options: argparse.Namespace, parameters: int) -> list[float]:
     """Run one model size alone and in a mesh, and return the figures of ROWS."""
     loop = paced.train(paced.Optimizer(paced.new_model(parameters), 0), options.step_time)
     alone = mean(step.seconds for step in itertools.islice(loop, 1, 1 + WARM_UP))
@@ -85,7 +100,7 @@ def measure(options: argparse.Namespace, parameters: int) -> dict[str, float]:
     between = max(mean([s.seconds for s in own if not s.saved] or [math.nan]) for own in timed)
     pauses = [s.turn for own in steps for s in own if s.saved]
     state = 4 * parameters * options.moments
-    figures = [
+    return [
         max(peer.peak for peer in peers) / 1e6,
         agents.memory_target(parameters) / 1e6,
         (max(own[-1].private for own in steps) - state) / 1e6,
@@ -98,13 +113,51 @@ def measure(options: argparse.Namespace, parameters: int) -> dict[str, float]:
         checkpoint / (4 * parameters + state),
         max(pauses, default=math.nan),
     ]
-    print(*(form.format(figure) for form, figure in zip(ROWS.values(), figures)), sep="; ", file=sys.stderr)
-    return dict(zip(ROWS, figures))
 
 
-def cell(form: str, figures: list[float]) -> str:
+def unaveraged(walks: list[Any], step: int) -> float:
+    """Return the variance between the peers in the middle of a step of the first, over that of one update."""
+    now = (walks[0]["began"][step] + walks[0]["computed"][step]) / 2
+    samples = [walk["sample"][np.searchsorted(walk["began"], now) - 1] for walk in walks]
+    return float(np.var(samples, axis=0, ddof=1).mean() / walks[0]["rate"][step] ** 2)
+
+
+def measure_gain(options: argparse.Namespace, parameters: int) -> list[float]:
+    """Return the figures of GAIN_ROWS. Those of training are from the middle half of the steps."""
+    arguments = [parameters, options.steps, options.step_time, "copied" if options.copied else "shared"]
+    script = [sys.executable, "-m", "benchmarks.large.walk", *map(str, arguments)]
+    with agents.start(options, [script] * options.peers) as peers:
+        agents.watch(peers, interval=0.2)
+        walks = [dict(np.load(peer.folder / "walk.npz")) for peer in peers]
+        steps = min(len(walk["computed"]) for walk in walks)
+        middle = range(steps // 4, 3 * steps // 4)
+        period = max(exchange_period(peer, middle) for peer in peers)
+    pause = mean(walk["began"][step + 1] - walk["computed"][step] for walk in walks for step in middle)
+    ended = max(walk["ended"] for walk in walks)
+    seconds = ended - min(walk["began"][0] for walk in walks)
+    return [
+        period,
+        mean(unaveraged(walks, step) for step in middle),
+        pause / options.step_time,
+        ended - max(walk["computed"][-1] for walk in walks),
+        options.steps * options.step_time / seconds,
+        max(peer.peak for peer in peers) / 1e6,
+    ]
+
+
+def cell(form: str, figures: Iterable[float]) -> str:
     known = [figure for figure in figures if not math.isnan(figure)]
     return form.format(median(known)) if known else "-"
+
+
+def column(options: argparse.Namespace, parameters: int) -> dict[str, str]:
+    """Run all rounds of one model size, and return the cells by row name."""
+    rows, run = (GAIN_ROWS, measure_gain) if options.gain else (ROWS, measure)
+    rounds = []
+    for _ in range(options.rounds):
+        rounds.append(run(options, parameters))
+        print(*map(str.format, rows.values(), rounds[-1]), sep="; ", file=sys.stderr)
+    return dict(zip(rows, map(cell, rows.values(), zip(*rounds))))
 
 
 def measure_links() -> dict[str, str]:
@@ -125,22 +178,26 @@ def main() -> None:
     parser.add_argument("--peers", type=count, default=3)
     parser.add_argument("--recipe", default="auto")
     parser.add_argument("--copied", action="store_true", help="hand parameters over as a loop on a GPU does")
-    parser.add_argument("--steps", type=count, default=120, help="timed steps")
+    parser.add_argument("--steps", type=count, default=120, help="timed steps; with --gain, those of the script")
+    parser.add_argument("--gain", action="store_true", help="measure the exchanges and the ending under the gain")
+    parser.add_argument("--mbit", type=float, default=0, help="each peer's rate in each direction; default: no limit")
     parser.add_argument("--rounds", type=count, default=5, help="runs of each size")
     parser.add_argument("--step-time", type=float, default=0.5, help="seconds")
     parser.add_argument("--moments", type=int, default=2, help="optimizer state in models (default 2, as in AdamW)")
     parser.add_argument("--no-links", action="store_true", help="skip the link benchmark, which ignores --binary")
     agents.add_options(parser)
     options = parser.parse_args()
-    options.set = [f"train.recipe={options.recipe}", "checkpoint.keep=1", *options.set]
+    if options.gain and options.peers < 2:
+        parser.error("--gain needs at least 2 peers")
+    own = ["train.goal=sooner", f"train.min_peers={options.peers}"] if options.gain else ["checkpoint.keep=1"]
+    options.set[:0] = [f"train.recipe={options.recipe}", *own, *agents.link_limits(options.mbit)]
 
     columns: dict[str, dict[str, str]] = {}
     for parameters in options.parameters:
         heading = f"{parameters / 1e6:g} M"
         print(f"{heading} parameters, {options.peers} peers, recipe {options.recipe}", file=sys.stderr)
         try:
-            rounds = [measure(options, parameters) for _ in range(options.rounds)]
-            columns[heading] = {name: cell(form, [r[name] for r in rounds]) for name, form in ROWS.items()}
+            columns[heading] = column(options, parameters)
         except agents.Failed as error:
             print(error, file=sys.stderr)
             columns[heading] = {}

@@ -91,10 +91,10 @@ def cnn(seed: int, folder: Path) -> Task:
 
 
 def pretrained(method: str, seed: int) -> Task:
-    """The task of benchmarks.finetune, 32 tokens a step: AdamW and a linear schedule."""
-    from benchmarks.finetune import task as finetune_task  # needs transformers and peft
+    """A fine-tune of distilgpt2, 32 tokens a step: AdamW and a linear schedule."""
+    from benchmarks.common import finetune  # needs transformers and peft
 
-    task = finetune_task.Task(method, seed)
+    task = finetune.Task(method, seed)
 
     def loss(indices: Any) -> Any:
         return task.model(task.train[indices], labels=task.train[indices]).loss

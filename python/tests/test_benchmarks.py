@@ -1,9 +1,6 @@
-"""The arithmetic, the counters and the seeds of the benchmarks."""
+"""The arithmetic and the counters of the benchmarks."""
 
-import argparse
 import importlib
-import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -54,30 +51,3 @@ def test_descendants_include_grandchildren(load):
     with subprocess.Popen(script, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
         grandchild = int(child.stdout.readline())
         assert {child.pid, grandchild} <= load("alternatives.usage").descendants().keys()
-
-
-DRAWS = """
-import starling, torch
-model = torch.nn.Linear(1, 1)
-optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 0.1), model)
-for _ in starling.steps(3):
-    x = torch.rand(1)
-    print(f"batch: {x.item()}\\n", end="")  # one write, because the agent shares the log
-    model(x).backward()
-    optimizer.step()
-"""
-
-
-@pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
-def test_a_slowed_peer_draws_the_batches_of_the_lone_run(load, tmp_path):
-    pytest.importorskip("torch")
-    agents, script = load("common.agents"), tmp_path / "draws.py"
-    script.write_text(DRAWS)
-    command = [sys.executable, "-m", "benchmarks.distilgpt2.slowed", "1", "7", str(script)]
-    options = argparse.Namespace(binary="starling", memory=16, set=[], timeout=120, logs=None)
-    with agents.start(options, [command]) as (peer,):
-        alone = subprocess.check_output(command, env=agents.ENVIRONMENT, text=True)
-        agents.watch([peer])
-        draws = re.findall("batch: .*", peer.log())
-    assert len(set(draws)) == 3
-    assert draws == alone.splitlines()

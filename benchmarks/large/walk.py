@@ -1,4 +1,4 @@
-"""The script of the benchmark: python3 -m benchmarks.exchange.walk PARAMETERS STEPS SECONDS MODE
+"""The script for --gain: python3 -m benchmarks.large.walk PARAMETERS STEPS SECONDS MODE
 
 Every parameter takes a random walk. The script saves its measurements in walk.npz.
 """

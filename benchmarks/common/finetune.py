@@ -1,4 +1,4 @@
-"""The model, data and optimizer that all arms of the benchmark share."""
+"""A pretrained language model with its data and optimizer, for the benchmarks that fine-tune."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ PEERS = 4
 
 
 class Task:
-    """A language model on Go source. A peer gets the same sequences in every arm, one per step."""
+    """A language model on Go source. Each peer has its own sequence in each step."""
 
     def __init__(self, method: str, seed: int, model: str = MODEL, rank: int = 8) -> None:
         torch.manual_seed(0)
@@ -54,15 +54,6 @@ class Task:
         with torch.no_grad():
             losses = [float(self.model(batch, labels=batch).loss) for batch in self._held_out.chunk(6)]
         return sum(losses) / len(losses)
-
-    def snapshot(self) -> list[Any]:
-        """Return a copy of the trained parameters."""
-        return [p.detach().clone() for p in self.trained]
-
-
-def copy(targets: Sequence[Any], sources: Sequence[Any]) -> None:
-    for target, source in zip(targets, sources):
-        target.data.copy_(source.data)
 
 
 def resident() -> int:

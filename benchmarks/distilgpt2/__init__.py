@@ -1,1 +1,0 @@
-"""The example pretrained.py, alone and on two peers."""

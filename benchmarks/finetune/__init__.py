@@ -1,1 +1,0 @@
-"""Fine-tuning with a straggler, beside DDP and DiLoCo."""
