@@ -49,7 +49,7 @@ func (r *run) setAttack(a testnet.Action) error {
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
 	_, poisoned := adversary.(attack.DataPoisoner)
 	r.workload.trainers[name].poisoned = poisoned
-	r.checker.peers[name].stalling = slices.Contains(stalling, a.Kind)
+	r.peers[name].stalling = slices.Contains(stalling, a.Kind)
 	return err
 }
 

@@ -42,6 +42,11 @@ func Meetings(ctx context.Context, first, count uint64, report func(Outcome)) er
 // the current event, and its outcome is meaningless.
 type trial func(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error)
 
+var (
+	tryManifest = trial(runManifest).repeated
+	tryJob      = trial(runJob).repeated
+)
+
 func campaign(ctx context.Context, try trial, first, count uint64, report func(Outcome)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -69,7 +74,7 @@ func campaign(ctx context.Context, try trial, first, count uint64, report func(O
 // Try generates and runs the network of a seed.
 func Try(root uint64) (Outcome, error) { return tryManifest(context.Background(), root, nil) }
 
-func tryManifest(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
+func runManifest(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
 	o := Outcome{Seed: root, Manifest: Draw(root)}
 	o.Recipe, o.Peers = string(o.Manifest.Train.Recipe), o.Manifest.Peers.Count
 	plan, err := Load(o.Manifest)
@@ -77,17 +82,18 @@ func tryManifest(ctx context.Context, root uint64, observer sim.Observer) (Outco
 		return o, err
 	}
 	o.Report, err = runPlan(ctx, plan, observer)
-	if err != nil || root%repeatEvery != 0 {
-		return o, err
-	}
-	again, err := runPlan(ctx, plan, nil)
-	o.checkRepeat(again)
 	return o, err
 }
 
-// checkRepeat adds a finding if a second run of the seed had another result.
-func (o *Outcome) checkRepeat(again Report) {
+// repeated is the trial, with a second run of every repeatEvery-th seed. It adds a finding if the two differ.
+func (try trial) repeated(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
+	o, err := try(ctx, root, observer)
+	if err != nil || root%repeatEvery != 0 {
+		return o, err
+	}
+	again, err := try(ctx, root, nil)
 	if again.Hash != o.Hash || again.Events != o.Events {
 		o.Findings = append(o.Findings, Finding{Rule: "hash", Text: "two runs of this seed differ"})
 	}
+	return o, err
 }

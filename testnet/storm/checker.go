@@ -16,11 +16,8 @@ import (
 
 // checker observes every event and checks the invariants.
 type checker struct {
+	*runner
 	plan         *testnet.Plan
-	observer     sim.Observer // optional; called first
-	network      *sim.Network
-	watchdog     *watchdog
-	findings     []Finding
 	peers        map[consensus.Peer]*peerState
 	lastFault    consensus.Time
 	longestBlock consensus.Duration
@@ -49,20 +46,11 @@ type value struct {
 }
 
 func newChecker(ctx context.Context, plan *testnet.Plan, observer sim.Observer) *checker {
-	c := &checker{plan: plan, observer: observer, peers: map[consensus.Peer]*peerState{}}
-	c.watchdog = newWatchdog(ctx, manifestBudget)
+	c := &checker{plan: plan, runner: newRunner(ctx, manifestBudget, observer), peers: map[consensus.Peer]*peerState{}}
 	for vertex, m := range plan.Members {
 		c.peers[consensus.Peer(m.Name)] = &peerState{vertex: vertex}
 	}
 	return c
-}
-
-func (c *checker) ok() bool { return len(c.findings) == 0 }
-
-func (c *checker) failf(rule, format string, args ...any) {
-	if c.ok() {
-		c.findings = append(c.findings, Finding{Rule: rule, Text: fmt.Sprintf(format, args...)})
-	}
 }
 
 // recordFault records a fault. Waits are measured from the latest one.
@@ -86,14 +74,6 @@ func (c *checker) recordFault(at consensus.Time, a testnet.Action) {
 const maxNorm = 50
 
 func (c *checker) observe(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
-	if c.observer != nil {
-		c.observer(at, self, ev, effects)
-	}
-	err := c.watchdog.count(at, self, ev)
-	if err != nil {
-		c.failf("busy", "%v at %s", err, formatTime(at))
-		c.network.Stop()
-	}
 	p := c.peers[self]
 	switch ev.(type) {
 	case consensus.Trained:
@@ -113,9 +93,9 @@ func (c *checker) observe(at consensus.Time, self consensus.Peer, ev consensus.E
 		case consensus.Train:
 			p.began, p.waits = at, false
 			if !vec.Finite(e.Params) {
-				c.failf("finite", "peer %s has an estimate of %v at %s", self, e.Params, formatTime(at))
+				c.failf("finite", "peer %s has an estimate of %v", self, e.Params)
 			} else if norm := distance(e.Params, make([]float32, len(e.Params))); norm > maxNorm {
-				c.failf("bounded", "peer %s has an estimate of %.3g at %s", self, norm, formatTime(at))
+				c.failf("bounded", "peer %s has an estimate of %.3g", self, norm)
 			}
 		}
 	}
@@ -140,7 +120,7 @@ func (c *checker) checkProgress(n *sim.Network) {
 			idle := consensus.Duration(n.Now() - since)
 			c.longestWait = max(c.longestWait, idle)
 			if idle > c.maxWait() {
-				c.failf("stalled", "peer %s waits since %s, at %s", name, formatTime(since), formatTime(n.Now()))
+				c.failf("stalled", "peer %s has waited since %s", name, formatTime(since))
 			}
 		}
 	}
@@ -151,7 +131,7 @@ func (c *checker) checkQueues(n *sim.Network) {
 	members := len(c.plan.Members)
 	for _, name := range n.Running() {
 		if queue := findLargest(n.Machine(name)); queue.len > maxQueued+members*members {
-			c.failf("queue", "%s of peer %s holds %d at %s", queue.path, name, queue.len, formatTime(n.Now()))
+			c.failf("queue", "%s of peer %s holds %d", queue.path, name, queue.len)
 		}
 	}
 }

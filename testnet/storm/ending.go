@@ -31,18 +31,18 @@ func (r *run) endingPhase() (finals [][]float32) {
 		})
 		if random.IntN(8) == 0 {
 			r.network.At(at.Add(consensus.Second.Times(random.Float64())), func() { r.network.Kill(name) })
-		} else if !r.checker.peers[name].paused {
+		} else if !r.peers[name].paused {
 			survivors = append(survivors, name)
 		}
 	}
-	deadline := r.network.Now().Add(endingSpread + r.checker.longestBlock + maxEnding)
+	deadline := r.network.Now().Add(endingSpread + r.longestBlock + maxEnding)
 	for _, name := range survivors {
-		for r.checker.ok() && r.network.Machine(name) != nil {
+		for r.ok() && r.network.Machine(name) != nil {
 			if r.runUntil(r.network.Now() + checkInterval); r.network.Now() > deadline {
-				r.checker.failf("endless", "peer %s has not ended at %s", name, formatTime(r.network.Now()))
+				r.failf("endless", "peer %s has not ended", name)
 			}
 		}
-		if !joining[name] && r.checker.ok() {
+		if !joining[name] && r.ok() {
 			finals = append(finals, r.finalModel(name))
 		}
 	}
@@ -53,9 +53,9 @@ func (r *run) endingPhase() (finals [][]float32) {
 func (r *run) finalModel(name consensus.Peer) []float32 {
 	x := r.network.Final(name)
 	if len(x) == 0 {
-		r.checker.failf("final", "peer %s has ended without a model", name)
+		r.failf("final", "peer %s has ended without a model", name)
 	} else if !vec.Within(x, maxNorm) {
-		r.checker.failf("final", "peer %s has ended with %v", name, x)
+		r.failf("final", "peer %s has ended with %v", name, x)
 	}
 	return x
 }

@@ -14,7 +14,7 @@ func recovered(t *testing.T, seed uint64) *run {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &run{plan: plan, checker: newChecker(t.Context(), plan, nil)}
+	r := &run{checker: newChecker(t.Context(), plan, nil)}
 	if err := r.build(); err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,8 @@ func TestASurvivorWithoutAFinalModelIsAFinding(t *testing.T) {
 		r.network.At(r.network.Now(), func() { r.network.Leave(name) })
 	}
 	r.endingPhase()
-	if f := r.checker.findings; len(f) != 1 || !strings.HasSuffix(f[0].Text, "has ended without a model") {
+	want := "has ended without a model at " + formatTime(r.network.Now())
+	if f := r.findings; len(f) != 1 || !strings.HasSuffix(f[0].Text, want) {
 		t.Errorf("the findings are %v", f)
 	}
 }

@@ -34,16 +34,6 @@ func (j *job) String() string {
 // TryJob generates and runs the job of a seed. Every even seed has a fault in the last 5 % or during the ending.
 func TryJob(root uint64) (Outcome, error) { return tryJob(context.Background(), root, nil) }
 
-func tryJob(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
-	o, err := runJob(ctx, root, observer)
-	if err != nil || root%repeatEvery != 0 {
-		return o, err
-	}
-	again, err := runJob(ctx, root, nil)
-	o.checkRepeat(again.Report)
-	return o, err
-}
-
 // The job of every accumulateEvery-th seed has micro-batches, which its peers may share.
 const accumulateEvery = 11
 

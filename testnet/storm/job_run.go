@@ -2,7 +2,6 @@ package storm
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
@@ -12,10 +11,7 @@ import (
 // jobRun is the state of a running job. It removes each fault from the job when it schedules it.
 type jobRun struct {
 	*job
-	network  *sim.Network
-	observer sim.Observer // optional
-	watchdog *watchdog
-	findings []Finding // at most one
+	*runner
 
 	peers map[consensus.Peer]*jobPeer // the latest incarnation of every peer
 	ended []*jobPeer                  // every incarnation that has ended, in that order
@@ -54,45 +50,27 @@ func runJob(ctx context.Context, root uint64, observer sim.Observer) (Outcome, e
 	for _, p := range r.ended {
 		models = append(models, p.model)
 	}
-	report := Report{Findings: r.findings, Hash: sim.Hash(models), Events: r.network.Events()}
+	report := r.report()
+	report.Hash = sim.Hash(models)
 	return Outcome{Seed: root, Recipe: j.config.Options.Recipe, Peers: len(j.config.Peers), Report: report}, nil
 }
 
 func newJobRun(ctx context.Context, j *job, observer sim.Observer) (*jobRun, error) {
 	r := &jobRun{
-		job: j, observer: observer, watchdog: newWatchdog(ctx, honestBudget),
+		job: j, runner: newRunner(ctx, honestBudget, observer),
 		peers: map[consensus.Peer]*jobPeer{}, nearEndAt: consensus.Never,
 	}
 	for _, p := range j.config.Peers {
 		r.peers[p.Name] = &jobPeer{name: p.Name}
 	}
-	j.config.Observe = r.observe
-	var err error
-	r.network, err = sim.New(j.config)
-	return r, err
-}
-
-// failf records the first finding and stops the simulation.
-func (r *jobRun) failf(rule, format string, args ...any) {
-	if len(r.findings) == 0 {
-		text := fmt.Sprintf(format, args...) + " at " + formatTime(r.network.Now())
-		r.findings = append(r.findings, Finding{Rule: rule, Text: text})
-		r.network.Stop()
-	}
+	return r, r.start(j.config, r.observe)
 }
 
 // run runs the job until its peers have ended or an invariant is violated.
 func (r *jobRun) run() {
-	defer func() {
-		if broken := recover(); broken != nil {
-			r.failf("panic", "%v in %s", broken, panicSites())
-		}
-	}()
-	for len(r.findings) == 0 && !r.over() {
-		r.network.Run(r.network.Now() + checkInterval)
-		if err := r.network.Err(); err != nil {
-			r.failf("panic", "%v", err)
-		}
+	defer r.recordPanic()
+	for r.ok() && !r.over() {
+		r.runUntil(r.network.Now() + checkInterval)
 		r.checkProgress()
 	}
 	r.checkReports()
@@ -112,13 +90,6 @@ func (r *jobRun) awaited() []consensus.Peer {
 }
 
 func (r *jobRun) observe(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
-	if r.observer != nil {
-		r.observer(at, self, ev, effects)
-	}
-	err := r.watchdog.count(at, self, ev)
-	if err != nil {
-		r.failf("busy", "%v", err)
-	}
 	p := r.peers[self]
 	switch ev.(type) {
 	case consensus.Trained:

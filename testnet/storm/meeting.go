@@ -36,18 +36,16 @@ func tryMeeting(ctx context.Context, root uint64, observer sim.Observer) (o Outc
 	if err != nil {
 		return o, err
 	}
-	o = Outcome{Seed: root, Recipe: config.Options.Recipe, Peers: len(config.Peers)}
 	c := newMeetingChecker(ctx, config, observer)
-	defer func() {
-		if broken := recover(); broken != nil {
-			c.failf("panic", "%v in %s", broken, panicSites())
-		}
-		o.Findings, o.Events = c.findings, c.network.Events()
-	}()
-	config.Observe = c.observe
-	if c.network, err = sim.New(config); err != nil {
-		c.network = &sim.Network{}
-		return o, err
+	err = d.runMeeting(c, config)
+	return Outcome{Seed: root, Recipe: config.Options.Recipe, Peers: len(config.Peers), Report: c.report()}, err
+}
+
+// runMeeting schedules the starts and the faults, and runs them.
+func (d generator) runMeeting(c *meetingChecker, config sim.Config) error {
+	defer c.recordPanic()
+	if err := c.start(config, c.observe); err != nil {
+		return err
 	}
 	for _, p := range config.Peers {
 		c.at(d.moment().Times(pick(d, 0, 0.001, 0.05, 0.3, 1)), func() error { return c.network.Restart(p.Name, true) })
@@ -56,7 +54,7 @@ func tryMeeting(ctx context.Context, root uint64, observer sim.Observer) (o Outc
 		d.meetingFault(c, config.Peers)
 	}
 	c.run(config.Peers)
-	return o, nil
+	return nil
 }
 
 // moment draws a time in the first half of the faults, as a duration since the start.

@@ -2,7 +2,6 @@ package storm
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
@@ -19,11 +18,8 @@ import (
 //	apart    two neighbours then have one lineage, or both have said that they do not
 //	endless  every peer ends when it is told to
 type meetingChecker struct {
-	network  *sim.Network
-	observer sim.Observer // optional
-	watchdog *watchdog
-	findings []Finding
-	delay    float64 // the steps that a peer takes while it sends its model to all others
+	*runner
+	delay float64 // the steps that a peer takes while it sends its model to all others
 
 	worth     map[consensus.Peer]float64 // of the model from which a running peer last trained, in steps
 	peak      map[consensus.Peer]float64 // the highest worth since it started
@@ -45,18 +41,10 @@ func newMeetingChecker(ctx context.Context, config sim.Config, observer sim.Obse
 		delay = copies * 32 * float64(len(config.Params)) / rate * float64(consensus.Second/meetingStep)
 	}
 	return &meetingChecker{
-		observer: observer, delay: delay, worth: map[consensus.Peer]float64{}, peak: map[consensus.Peer]float64{},
+		delay: delay, worth: map[consensus.Peer]float64{}, peak: map[consensus.Peer]float64{},
 		basins: map[uint64]uint64{}, trained: map[consensus.Peer]consensus.Time{},
 		unrelated: map[[2]consensus.Peer]bool{}, linked: map[[2]consensus.Peer]bool{},
-		watchdog: newWatchdog(ctx, honestBudget),
-	}
-}
-
-func (c *meetingChecker) failf(rule, format string, args ...any) {
-	if len(c.findings) == 0 {
-		text := fmt.Sprintf(format, args...) + " at " + formatTime(c.network.Now())
-		c.findings = append(c.findings, Finding{Rule: rule, Text: text})
-		c.network.Stop()
+		runner: newRunner(ctx, honestBudget, observer),
 	}
 }
 
@@ -81,13 +69,6 @@ func (c *meetingChecker) forgetStopped() {
 }
 
 func (c *meetingChecker) observe(at consensus.Time, self consensus.Peer, ev consensus.Event, all []consensus.Effect) {
-	if c.observer != nil {
-		c.observer(at, self, ev, all)
-	}
-	err := c.watchdog.count(at, self, ev)
-	if err != nil {
-		c.failf("busy", "%v", err)
-	}
 	switch e := ev.(type) {
 	case consensus.Trained:
 		c.trained[self] = at
@@ -130,12 +111,12 @@ func (c *meetingChecker) checkModel(name consensus.Peer, x []float32) {
 func (c *meetingChecker) run(peers []sim.Peer) {
 	const patience = 30 * consensus.Second
 	n := c.network
-	n.Run(consensus.Time(meetingFaults))
+	c.runUntil(consensus.Time(meetingFaults))
 	for _, p := range peers { // it was still finishing when it was due to start again
 		c.at(meetingFaults, func() error { return n.Restart(p.Name, false) })
 	}
-	n.Run(consensus.Time(meetingFaults + meetingRest))
-	if len(c.findings) > 0 {
+	c.runUntil(consensus.Time(meetingFaults + meetingRest))
+	if !c.ok() {
 		return
 	}
 	for _, name := range n.Running() {
@@ -150,10 +131,8 @@ func (c *meetingChecker) run(peers []sim.Peer) {
 		}
 		n.Finish(name)
 	}
-	n.Run(n.Now().Add(maxEnding))
-	if err := n.Err(); err != nil {
-		c.failf("panic", "%v", err)
-	} else if left := n.Running(); len(left) > 0 {
+	c.runUntil(n.Now().Add(maxEnding))
+	if left := n.Running(); len(left) > 0 {
 		c.failf("endless", "peer %s has not ended", slices.Min(left))
 	}
 }
