@@ -32,29 +32,25 @@ built-in task. The model records its task. If the data set is not built in,
 pass the agent's configuration or the manifest with -f to locate it.
 To evaluate a training script's model, load the output of starling model export.`
 
-// load returns the parameters of the model at a path, and its task with the data for evaluation.
-func (m *model) load(stderr io.Writer, path string) (*task.Task, []float32, error) {
-	return openModel(stderr, path, m.taskWithData)
+// taskMaker returns the task of a model, given the description that was saved with it, which may be nil.
+type taskMaker func(*task.Saved) (*task.Task, error)
+
+// predictor returns a task that can make predictions.
+func (m *model) predictor(saved *task.Saved) (*task.Task, error) {
+	if saved != nil && saved.Scales != nil {
+		return saved.Predictor() // the training data may have changed or moved
+	}
+	return m.taskWithData(saved)
 }
 
-// loadForPrediction returns the parameters of the model at a path, and a task that can make predictions.
-func (m *model) loadForPrediction(stderr io.Writer, path string) (*task.Task, []float32, error) {
-	return openModel(stderr, path, func(saved *task.Saved) (*task.Task, error) {
-		if saved != nil && saved.Scales != nil {
-			return saved.Predictor() // the training data may have changed or moved
-		}
-		return m.taskWithData(saved)
-	})
-}
-
-// readModel reads the model at a path, and warns if that is not the newest checkpoint.
-func readModel(stderr io.Writer, path string) ([]checkpoint.Tensor, map[string]string, error) {
+// indexModel indexes the model at a path, and warns if that is not the newest checkpoint.
+func indexModel(stderr io.Writer, path string) (*checkpoint.Index, error) {
 	index, err := checkpoint.IndexModel(path)
 	if err != nil {
-		return nil, nil, err
+		return nil, exit{exitcode.Usage, err}
 	}
 	printFallback(stderr, index.Fallback())
-	return index.Tensors()
+	return index, nil
 }
 
 // printFallback prints the warning about skipped checkpoints, if there is one.
@@ -64,10 +60,18 @@ func printFallback(stderr io.Writer, text string) {
 	}
 }
 
-func openModel(
-	stderr io.Writer, path string, makeTask func(*task.Saved) (*task.Task, error),
-) (*task.Task, []float32, error) {
-	tensors, notes, err := readModel(stderr, path)
+// openModel returns the task and the parameters of the model at a path.
+func openModel(stderr io.Writer, path string, makeTask taskMaker) (*task.Task, []float32, error) {
+	index, err := indexModel(stderr, path)
+	if err != nil {
+		return nil, nil, err
+	}
+	return readModel(index, path, makeTask)
+}
+
+// readModel is openModel for a model that is already indexed.
+func readModel(index *checkpoint.Index, path string, makeTask taskMaker) (*task.Task, []float32, error) {
+	tensors, notes, err := index.Tensors()
 	if err != nil {
 		return nil, nil, exit{exitcode.Usage, err}
 	}

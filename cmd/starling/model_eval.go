@@ -23,7 +23,7 @@ func newModelEval() *cobra.Command {
 	m.add(cmd)
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		t, params, err := m.load(cmd.ErrOrStderr(), args[0])
+		t, params, err := openModel(cmd.ErrOrStderr(), args[0], m.taskWithData)
 		if err != nil {
 			return err
 		}

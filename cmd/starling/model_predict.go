@@ -34,7 +34,7 @@ func newModelPredict() *cobra.Command {
 	asJSON := addJSON(cmd)
 	cmd.MarkFlagsMutuallyExclusive("json", "spreadsheet")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		t, params, err := m.loadForPrediction(cmd.ErrOrStderr(), args[0])
+		t, params, err := openModel(cmd.ErrOrStderr(), args[0], m.predictor)
 		if err != nil {
 			return err
 		}

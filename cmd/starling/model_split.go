@@ -114,26 +114,25 @@ func (s *modelSplit) run(cmd *cobra.Command, path, dir string) (*splitSummary, e
 
 // open returns the network at a path, and its task or nil. The task has no samples if the flags do not locate them.
 func (s *modelSplit) open(stderr io.Writer, path string) (n repurpose.Network, t *task.Task, err error) {
-	index, err := checkpoint.IndexModel(path)
+	index, err := indexModel(stderr, path)
 	if err != nil {
-		return n, nil, exit{exitcode.Usage, err}
+		return n, nil, err
 	}
 	namesData := len(s.files)+len(s.set) > 0
 	if index.Note(checkpoint.TaskNote) != "" {
 		if s.layers != nil || s.activation != "" {
 			return n, nil, usage("%s is a built-in model, which records its layers: omit --layers and --activation", path)
 		}
-		load := s.loadForPrediction
+		makeTask := s.predictor
 		if namesData {
-			load = s.load
+			makeTask = s.taskWithData
 		}
-		t, params, err := load(stderr, path)
+		t, params, err := readModel(index, path, makeTask)
 		if err != nil {
 			return n, nil, err
 		}
 		return repurpose.FromDense(t.Tensors(), params), t, nil
 	}
-	printFallback(stderr, index.Fallback())
 	if n, err = repurpose.FromLinear(index, s.layers); err != nil {
 		return n, nil, usage("%s: %w", path, err)
 	}

@@ -54,7 +54,13 @@ func Replace(path string, write func(*os.File) error) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(write(file), file.Close()); err == nil {
+	return Commit(file, path, write(file))
+}
+
+// Commit closes a temporary file and renames it to path. If writing or either of those has failed, it removes the file.
+func Commit(file *os.File, path string, writeErr error) error {
+	err := errors.Join(writeErr, file.Close())
+	if err == nil {
 		err = Rename(file.Name(), path)
 	}
 	if err != nil {

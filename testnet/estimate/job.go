@@ -119,36 +119,43 @@ func (j Job) exchange(m Machine) float64 {
 	return j.send(m, fastBytes) / linkShare
 }
 
-// costs returns the seconds for which an exchange of the model pauses a script, and the least seconds that it takes.
-func (j Job) costs() (pause, least float64) {
+// exchangeCosts describes one exchange of the whole model. It is zero unless that is in fragments.
+type exchangeCosts struct {
+	fragmented bool
+	pause      float64 // seconds for which it pauses a script
+	least      float64 // seconds that it takes at least
+}
+
+func (j Job) costs() exchangeCosts {
 	fastest, values := j.Machines[0].Step, j.copiedValues()
 	switch large := fragment.NewLayout(j.Params).Large(); {
+	case !j.fragmented():
+		return exchangeCosts{}
 	case j.Shared:
-		return fragment.SharedCost * values, overlappedPeriod * fastest
+		return exchangeCosts{true, fragment.SharedCost * values, overlappedPeriod * fastest}
 	case large:
-		return fragment.DeviceCost * values, max(overlappedPeriod*fastest, fragment.CopiedCost*values)
+		return exchangeCosts{true, fragment.DeviceCost * values, max(overlappedPeriod*fastest, fragment.CopiedCost*values)}
 	}
-	return fragment.CopiedCost * values, turnPeriod * fastest
+	return exchangeCosts{true, fragment.CopiedCost * values, turnPeriod * fastest}
 }
 
 // interval returns the steps of the fastest machine in which m is averaged once, and the share by which its turns
 // lengthen its steps. gain maps an interval to the gain.
-func (j Job) interval(m Machine, degree float64, gain func(float64) float64) (steps, pause float64) {
+func (j Job) interval(m Machine, c exchangeCosts, degree float64, gain func(float64) float64) (steps, pause float64) {
 	fastest := j.Machines[0].Step
-	if !j.fragmented() { // the estimates also age while they are sent
+	if !c.fragmented { // the estimates also age while they are sent
 		return max(m.Step, 2*j.send(m, degree)) / fastest, fragment.PauseShare
 	}
 	const rounds = 8 // in which the share converges
-	cost, least := j.costs()
 	share, period := fragment.PauseShare, 0.0
 	for range rounds {
-		affordable := min(cost/share, fragment.MaxPeriod/2*m.Step) // the neighbours ask as often
-		period = max(j.exchange(m), affordable, least, m.Step/2)
+		affordable := min(c.pause/share, fragment.MaxPeriod/2*m.Step) // the neighbours ask as often
+		period = max(j.exchange(m), affordable, c.least, m.Step/2)
 		steps = 2 * period / fastest // an exchange moves half of the way
 		best := max(fragment.BestShare(gain(steps/2)/gain(steps)-1), fragment.PauseShare)
 		share = math.Sqrt(share * best)
 	}
-	return steps, max(cost/period, fragment.PauseShare)
+	return steps, max(c.pause/period, fragment.PauseShare)
 }
 
 // forecast follows the run's clock through a schedule that decays linearly. j.Machines are sorted.
@@ -158,6 +165,7 @@ func (j Job) forecast(degree, hops float64) Forecast {
 	for _, m := range j.Machines {
 		speed += fastest / m.Step
 	}
+	c := j.costs()
 	const stages = 200
 	var steps, position float64
 	for stage := 1.0; stage <= stages; stage++ {
@@ -169,12 +177,12 @@ func (j Job) forecast(degree, hops float64) Forecast {
 		}
 		gain := 0.0
 		for _, m := range j.Machines {
-			interval, _ := j.interval(m, degree, gainAt)
+			interval, _ := j.interval(m, c, degree, gainAt)
 			weight := fastest / m.Step / speed
 			gain += weight * gainAt(interval)
 			f.Interval += weight * interval * length / float64(j.Steps)
 		}
-		_, pause := j.interval(j.Machines[0], degree, gainAt)
+		_, pause := j.interval(j.Machines[0], c, degree, gainAt)
 		taken := length / min(gain, job.MaxGainAt(middle))
 		position += length
 		steps += taken

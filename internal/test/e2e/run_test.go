@@ -377,9 +377,10 @@ func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {
 
 	// After a start that fails, the earlier model must not pass for a new result.
 	configs, _ := filepath.Glob(filepath.Join(filepath.Dir(w.root), "*/.starling/peers/*/*/agent.yaml"))
-	w.write(configs[0]+".part/obstacle", "")
+	os.Remove(configs[0])
+	w.write(configs[0]+"/obstacle", "")
 	w.train("--peers 1", "--more").finish(exitUsage, `no peer was started`)
-	os.RemoveAll(configs[0] + ".part")
+	os.RemoveAll(configs[0])
 	w.train("--peers 1", "--more").finish(0, `^resumed `)
 }
 

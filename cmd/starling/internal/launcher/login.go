@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 )
 
 // needsUserError is the error of a login that may succeed if ssh can prompt.
@@ -64,16 +66,7 @@ func (r *Run) wrapConfig(options string) (string, error) {
 	}
 	text := fmt.Sprintf("%sInclude %s\nHost *\nControlPath %s-%%C\n", options, included, inSocketDir(r.SSHConfig))
 	name := inSocketDir(text) + ".config"
-	file, err := os.CreateTemp(socketDir(), "part-") // the logins of all hosts write it at once
-	if err != nil {
-		return "", err
-	}
-	defer os.Remove(file.Name())
-	_, err = file.WriteString(text)
-	if err = errors.Join(err, file.Close()); err != nil {
-		return "", err
-	}
-	return name, os.Rename(file.Name(), name)
+	return name, host.WritePrivate(name, []byte(text))
 }
 
 // sharedMark returns the name of a file that exists once a host has prompted.

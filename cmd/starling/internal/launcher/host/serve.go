@@ -194,13 +194,14 @@ func writeJSON(name string, value any) error {
 	return WritePrivate(name, text)
 }
 
-// WritePrivate replaces a file with one that only its owner can read.
+// WritePrivate replaces a file with one that only its owner can read. Several processes may write it at once.
 func WritePrivate(name string, content []byte) error {
-	return disk.Replace(name, func(file *os.File) error {
-		_ = file.Chmod(0o600) // some file systems have no modes; the folder is private too
-		_, err := file.Write(content)
-		return errors.Join(err, disk.Sync(file))
-	})
+	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	return disk.Commit(file, name, errors.Join(err, disk.Sync(file)))
 }
 
 func readJSON(name string, value any) error {
