@@ -16,15 +16,23 @@ from typing import Any
 from defeat import no_warning
 from mesh import PATIENCE, Peer
 
-# The agent's child reports the socket and lives as long as the fork.
-PLACEHOLDER = 'echo "script socket $STARLING_SOCKET;"; until [ -e ended ]; do sleep 0.05; done; rm ended'
+# The agent's child reports the sockets and lives as long as the fork.
+PLACEHOLDER = 'echo "script sockets $STARLING_SOCKET,$STARLING_BOARD;"; '
+PLACEHOLDER += "until [ -e ended ]; do sleep 0.05; done; rm ended"
 
 
 class Host:
     """A folder in which scripts run one after another, each resuming the agent's checkpoint."""
 
-    def __init__(self, folder: pathlib.Path, goal: str = "better", min_peers: int = 0, recipe: str = "") -> None:
-        self._recipe = ("--set", f"train.recipe={recipe}") if recipe else ()
+    def __init__(
+        self,
+        folder: pathlib.Path,
+        goal: str = "better",
+        min_peers: int = 0,
+        recipe: str = "",
+        flags: tuple[str, ...] = (),
+    ) -> None:
+        self._flags = (*flags, f"--set=train.recipe={recipe}") if recipe else flags
         self.folder, self._goal, self._min_peers = folder, goal, min_peers
         self.peer: Any = None
 
@@ -33,20 +41,20 @@ class Host:
         limit = f"train.stop.steps={stop}"
         if self.peer is None:
             flags = "--set", f"train.goal={self._goal}", "--min-peers", str(self._min_peers), "--set", limit
-            flags = *self._recipe, *flags
+            flags = *self._flags, *flags
             self.peer = Peer(self.folder, "sh", "-c", PLACEHOLDER, beside=beside and beside.peer, flags=flags)
         else:
             self.peer._command[self.peer._command.index("--") - 1] = limit
             self.peer.log.unlink()
             self.peer.start()
-        socket = self.peer.wait_for(r"script socket ([^$]\S*);")
-        self._fork = multiprocessing.get_context("fork").Process(target=self._main, args=(script, socket))
+        sockets = self.peer.wait_for(r"script sockets ([^$]\S*);").split(",")
+        self._fork = multiprocessing.get_context("fork").Process(target=self._main, args=(script, *sockets))
         self._fork.start()
 
-    def _main(self, script: Callable[[], Any], socket: str) -> None:
+    def _main(self, script: Callable[[], Any], socket: str, board: str) -> None:
         gc.freeze()  # a collection would copy the parent's memory
         os.chdir(self.folder)
-        os.environ["STARLING_SOCKET"] = socket
+        os.environ.update(STARLING_SOCKET=socket, STARLING_BOARD=board)
         atexit._clear()
         with no_warning():  # the installed libraries defeat no patch
             pathlib.Path("returned").write_bytes(pickle.dumps(script()))
@@ -89,9 +97,9 @@ def pair(folder: pathlib.Path, script: Callable[[], Any]) -> list[Any]:
         b.kill()
 
 
-def together(folder: pathlib.Path, script: Callable[[int], Any]) -> list[Any]:
-    """Run a script on two peers that begin a run with a clock together. It gets the peer's index."""
-    a, b = (Host(folder / name, "sooner", min_peers=2) for name in "ab")
+def together(folder: pathlib.Path, script: Callable[[int], Any], *flags: str) -> list[Any]:
+    """Run a script on the peers a and b, which begin a run with a clock together. It gets the peer's index."""
+    a, b = (Host(folder / name, "sooner", min_peers=2, flags=(f"--set=name={name}", *flags)) for name in "ab")
     a.start(lambda: script(0))
     b.start(lambda: script(1), beside=a)
     try:

@@ -2,6 +2,9 @@
 
 No peer waits. Of each window of batches it computes its own first, and then those whose results have not arrived. A
 peer that comes late finds the results of the others, and so catches up with them.
+
+A result may hold labels and predictions. It is encrypted with a hash of the data, so only a peer with the same data can
+read it.
 """
 
 from __future__ import annotations
@@ -19,9 +22,10 @@ from .._agent import board
 from .._checks.watch import is_private
 from .._clock.clock import Clock
 from ..mesh import Mesh
+from . import sealing
 
 OWN_BATCHES = 8  # in a window
-MAX_WINDOW = 64
+MAX_WINDOW = 8 * OWN_BATCHES
 HASHED = 1 << 16  # about that many evenly spaced elements identify a large tensor
 
 Compute = Callable[[Any], tuple[Any, Any]]  # from a batch to its result and its note; the note may be None
@@ -64,33 +68,50 @@ class Division:
         self._shards = set(shards)
         self._of = of
         self._next = 0  # the index of a batch
+        self._seen = hashlib.sha256(name.encode())  # and all batches so far; it never leaves this process
         self.shares = True  # until a result does not fit in a note
 
     def run(self, batches: list[Any], compute: Compute, decode: Callable[[Any], Any]) -> Iterator[Any]:
         """Yield the results of the next window in order. decode gets the notes of other peers, and may raise."""
         first = self._next
         self._next += len(batches)
-        keys = [f"{self._name}/{first + i}/{digest(batch)}" if self.shares else "" for i, batch in enumerate(batches)]
+        secrets = list(self._secrets(batches)) if self.shares else []
 
         def result_of(i: int) -> Any:
-            if self.shares and (note := board.read(keys[i])) is not None:
+            if self.shares and (note := board.read(self._key(secrets[i]))) is not None:
                 with suppress(ValueError, TypeError, LookupError, AttributeError, RuntimeError):
-                    return decode(json.loads(note))
+                    return decode(json.loads(sealing.unseal(secrets[i], note)))
             result, note = compute(batches[i])
-            self._post(keys[i], note)
+            self.shares = self.shares and note is not None and self._post(secrets[i], note)
             return result
 
         own = {i: result_of(i) for i in range(len(batches)) if self.shares and (first + i) % self._of in self._shards}
         for i in range(len(batches)):
             yield own.pop(i) if i in own else result_of(i)
 
-    def _post(self, key: str, note: Any) -> None:
-        text = ""
-        with suppress(TypeError):
-            text = json.dumps(note)  # as a string, in which the agent accepts NaN
-        self.shares = self.shares and note is not None and 0 < len(text) < board.MAX_NOTE
-        if self.shares:
-            board.post(key, text)
+    def _secrets(self, batches: list[Any]) -> Iterator[bytes]:
+        """Yield the secret of each batch. A single batch may have so few values that a peer could guess them.
+
+        Every window but the last consists of whole groups, so the secrets do not depend on the number of peers.
+        """
+        for group in groups(batches, OWN_BATCHES):
+            self._seen.update(digest(group).encode())
+            for i in range(len(group)):
+                yield self._seen.digest() + bytes([i])
+
+    def _key(self, secret: bytes) -> str:
+        return f"{self._name}/{sealing.name_of(secret)}"
+
+    def _post(self, secret: bytes, note: Any) -> bool:
+        """Report whether the note was small enough to send."""
+        try:
+            text = json.dumps(note)
+        except TypeError:
+            return False
+        if len(text) >= board.MAX_NOTE:
+            return False
+        board.post(self._key(secret), sealing.seal(secret, text))
+        return True
 
 
 def groups(items: Iterable[Any], size: int) -> Iterator[list[Any]]:
@@ -116,4 +137,4 @@ def digest(batch: Any) -> str:
         content = repr(batch).encode()
     else:
         content = np.random.default_rng().bytes(16)  # equal to no other peer's
-    return hashlib.sha256(content).hexdigest()[:16]
+    return hashlib.sha256(content).hexdigest()
