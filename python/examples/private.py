@@ -81,7 +81,8 @@ def main() -> None:
     optimizer = starling.wrap(optimizer, private, samples=len(data))
 
     batches = itertools.chain.from_iterable(itertools.repeat(loader))
-    for own_step, _ in enumerate(starling.steps(options.steps)):
+    # own_step counts the steps that this peer really takes, so the run may skip others.
+    for own_step, _ in enumerate(starling.steps(options.steps, skip=True)):
         if own_step % RESERVED_STEPS == 0:  # before these steps can reach another peer
             planned = [*engine.accountant.history, (options.noise, 1 / len(loader), RESERVED_STEPS)]
             if epsilon(planned, options.delta) > options.epsilon:

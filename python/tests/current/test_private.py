@@ -14,15 +14,16 @@ import starling
 import torch
 from attached import running
 from mesh import PATIENCE, Peer
+from preload import python
 from safetensors.numpy import load_file
 
 EXAMPLE = Path(__file__).parents[2] / "examples/private.py"
 
 
-def write_rows(path, rows):
+def write_rows(path, rows, interpreter=(sys.executable,)):
     x = np.random.default_rng(rows).uniform(-1, 1, (rows, 4))
     np.savetxt(path, np.c_[x, x[:, 0] > x[:, 1]], delimiter=",", header="a,b,c,d,class")
-    return [sys.executable, EXAMPLE, path, "--classes", 2]
+    return [*interpreter, EXAMPLE, path, "--classes", 2]
 
 
 def counted(path):
@@ -54,11 +55,21 @@ def test_the_budget_survives_a_power_cut_and_a_fresh_start(tmp_path):
 
 def test_two_private_sites_learn_one_model(tmp_path):
     flags = ("--min-peers", "2")
-    first = Peer(tmp_path / "a", *write_rows(tmp_path / "a.csv", 3000), "--steps", 200, flags=flags)
-    second = Peer(tmp_path / "b", *write_rows(tmp_path / "b.csv", 1000), "--steps", 200, beside=first, flags=flags)
+    first = Peer(
+        tmp_path / "a", *write_rows(tmp_path / "a.csv", 3000, python("torch", "opacus")), "--steps", 200, flags=flags
+    )
+    second = Peer(
+        tmp_path / "b",
+        *write_rows(tmp_path / "b.csv", 1000, python("torch", "opacus")),
+        "--steps",
+        200,
+        beside=first,
+        flags=flags,
+    )
     weights = []
     for peer in first, second:
         peer.end()
+        assert "step 200 of 200" in peer.log.read_text()  # only peers that know the total agree on a model
         export = ["starling", "model", "export", "agent.checkpoints", "model.safetensors"]
         subprocess.run(export, cwd=peer.folder, check=True, capture_output=True)
         weights.append(next(t for t in load_file(peer.folder / "model.safetensors").values() if t.ndim == 2))
