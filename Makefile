@@ -46,7 +46,7 @@ release-check: ## run what a release must pass besides CI, or only PARTS of it (
 	.ci/release-check $(PARTS)
 
 .PHONY: race
-race: ## run the short tests in random order with the race detector
+race: ## run the agent's and the launcher's short tests in random order with the race detector
 	.ci/run race
 
 # The agents of these tests are mostly idle, so all tests run at once. Those of the launcher keep the cores busy.

@@ -10,6 +10,8 @@ NO_RACES+='|internal/test/(browser|compat|doctest|e2e|tidy)'
 # The race detector leaves out the arithmetic of signatures and handshakes, which would take a fifth of its time.
 RACE=(-race -gcflags={crypto/internal/fips140/{edwards25519/...,nistec/...,mlkem,sha3,bigmod},filippo.io/edwards25519/...}=-race=false)
 
+SLOWEST=10 # tests that a suite lists
+
 build() { go build -o bin/starling ./cmd/starling; }
 
 # precompile compiles packages and their tests, with fewer collections than tests that measure memory can have.
@@ -25,26 +27,29 @@ concurrent() {
   done | grep -vE "/starling/($NO_RACES)\$"
 }
 
-# race_compile needs cgo, unlike the programs that tests build.
-race_compile() {
-  local packages
-  mapfile -t packages < <(concurrent)
-  CGO_ENABLED=1 precompile "${RACE[@]}" "${packages[@]}"
+# go_tests runs a command of go test. It prints a line for each package, the failures, and the slowest tests.
+go_tests() {
+  local events=bin/go-tests-$BASHPID.json
+  tool gotestsum "$GOTESTSUM" gotest.tools/gotestsum
+  "bin/gotestsum-$GOTESTSUM" --format standard-quiet --hide-summary skipped --jsonfile "$events" --raw-command -- "$@" -json
+  echo 'The slowest tests:'
+  "bin/gotestsum-$GOTESTSUM" tool slowest --jsonfile "$events" --num "$SLOWEST"
+  rm "$events"
 }
 
-# race_test runs the tests of those packages in random order. By default the detector sleeps for a second at each exit.
-race_test() { # flags of go test
-  local packages
-  mapfile -t packages < <(concurrent)
-  CGO_ENABLED=1 go test "${RACE[@]}" -vet=off -shuffle=on -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0' "$@" \
-    "${packages[@]}"
+# race_test runs tests in random order with the race detector, which by default sleeps for a second at each exit. It needs
+# cgo, unlike the programs that tests build.
+race_test() { # flag of go test, packages...
+  CGO_ENABLED=1 precompile "${RACE[@]}" "${@:2}"
+  CGO_ENABLED=1 go_tests go test "${RACE[@]}" -vet=off -shuffle=on -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0' "$@"
 }
 
 # pytest runs Python tests with the program in bin/. It lets Python cache bytecode, without which every process would
 # compile the libraries again. With REQUIRE_TOOLS, no test may be skipped.
 pytest() { # interpreter arguments...
   local log=bin/pytest-$BASHPID.log
-  PATH="$PWD/bin:$PATH" OMP_NUM_THREADS=1 PYTHONDONTWRITEBYTECODE='' "$1" -m pytest -q -rs "${@:2}" | tee "$log"
+  PATH="$PWD/bin:$PATH" OMP_NUM_THREADS=1 PYTHONDONTWRITEBYTECODE='' "$1" -m pytest -q -rsfE --durations="$SLOWEST" \
+    "${@:2}" | tee "$log"
   if [[ -n ${REQUIRE_TOOLS-} ]] && grep -q '^SKIPPED' "$log"; then
     echo 'REQUIRE_TOOLS is set, so no test may be skipped' >&2
     return 1
@@ -52,11 +57,41 @@ pytest() { # interpreter arguments...
   rm "$log"
 }
 
+# pytest_current uses the current libraries. Two workers take the files from one queue, in alphabetical order.
+pytest_current() { # arguments...
+  libraries
+  build
+  pytest bin/current/bin/python -n 2 --dist loadfile --no-loadscope-reorder "$@"
+}
+
+# pytest_installs runs the tests of the wheel, the Git URL, python/ and the files of a release.
+pytest_installs() { # arguments...
+  local hatchling
+  hash git make 2>/dev/null || apt_install git make
+  packages
+  hatchling=$(sed -n 's/^HATCHLING *:= //p' Makefile)
+  make -s "$hatchling"
+  PYTHONPATH=$PWD/$hatchling "$PYTHON" -m pytest -q -p no:cacheprovider --durations="$SLOWEST" "$@" scripts/wheel/tests
+}
+
+# step runs a function, and reports its times against the budget that the script defines for it. The processor time
+# leaves out processes that outlive their parents, such as the peers of starling run.
 step() {
-  local start=$SECONDS
+  local TIMEFORMAT='%0R %0U %0S' wall user system
   printf '== %s\n' "$1"
-  "$1"
-  printf -- '-- %s took %d s\n' "$1" $((SECONDS - start))
+  { time ("$1" 2>&3 3>&-); } 3>&2 2>"bin/$1.time"
+  read -r wall user system <"bin/$1.time"
+  report "$1" "$wall" ", and $((user + system)) s of processor time" | tee "bin/$1.time"
+}
+
+report() { # name seconds [remark]
+  local allowed
+  allowed=$(budget "$1")
+  printf -- '-- %s took %d s%s' "$1" "$2" "${3-}"
+  if (($2 > allowed)); then
+    printf ': OVER its budget of %d s' "$allowed"
+  fi
+  echo
 }
 
 # run_parts runs the parts that the command line names, or prints the comment at the top of the script.

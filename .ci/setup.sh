@@ -3,6 +3,7 @@
 
 GOLANGCI_LINT=v2.12.2
 GOFUMPT=v0.12.0
+GOTESTSUM=v1.13.0
 RUFF=0.17.8
 AXE_CORE=4.14.1
 TYPESCRIPT=5.9.3
@@ -11,13 +12,17 @@ TYPESCRIPT=5.9.3
 TORCH=2.14
 LIBRARIES=(
   'accelerate==1.16.*' 'datasets==5.2.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.20.*'
-  'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest tensorboard
+  'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest pytest-xdist tensorboard
   'opacus==1.6.*' 'ipykernel==7.4.*' 'jupyter_client==8.10.*' 'schedulefree==1.4.*'
   'wandb==0.32.*' 'mlflow-skinny==3.19.*'
   'jax==0.12.*; python_version >= "3.12"' 'jax; python_version < "3.12"'
 )
 
+# What takes minutes to make again is kept here, for all clones.
+CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/starling-ci
+
 PATH+=":$PWD/bin/prometheus/usr/bin" # see programs
+mkdir -p bin
 export CGO_ENABLED=0 # as in a release, so that installs finds the compiled dependencies in the cache
 
 # tool installs a program at a version once, into the ignored bin/.
@@ -108,13 +113,22 @@ packages() {
   "$PYTHON" -m compileall -q python/starling # the tests write no bytecode, and each script would compile the package
 }
 
-# libraries installs TORCH and LIBRARIES once, into bin/current. conda-forge has a build for CPUs only, whereas pip
-# also downloads gigabytes of CUDA libraries on Linux.
+# libraries installs each choice of TORCH and LIBRARIES once, and links bin/current to it.
 libraries() {
-  local dir=$PWD/bin/current wanted="$TORCH ${LIBRARIES[*]}"
-  if [[ -f $dir/installed && $(<"$dir/installed") == "$wanted" ]]; then
-    return
+  local dir
+  dir=$CACHE/python-$(cksum <<<"$TORCH ${LIBRARIES[*]}" | cut -d' ' -f1)
+  if [[ ! -f $dir/installed ]]; then
+    install_libraries "$dir"
   fi
+  if [[ ! bin/current -ef $dir ]]; then
+    rm -rf bin/current
+    ln -s "$dir" bin/current
+  fi
+}
+
+# install_libraries prefers conda-forge's build for CPUs only, because pip downloads gigabytes of CUDA libraries on Linux.
+install_libraries() {
+  local dir=$1
   rm -rf "$dir"
   if ! command -v micromamba >/dev/null ||
     ! micromamba create -qy -p "$dir" --override-channels -c conda-forge python=3.13 pip "pytorch-cpu=$TORCH"; then
@@ -122,7 +136,7 @@ libraries() {
     python3 -m venv --clear "$dir"
   fi
   "$dir/bin/python" -m pip install --quiet --no-compile "torch==$TORCH.*" "${LIBRARIES[@]}"
-  printf '%s\n' "$wanted" >"$dir/installed"
+  touch "$dir/installed"
 }
 
 # run_ruff installs the pinned ruff once, into bin/, and runs it.

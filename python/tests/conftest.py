@@ -37,6 +37,17 @@ def pytest_collection():
     gc.enable()
 
 
+@pytest.fixture(scope="session", autouse=True)
+def hide_the_runner():
+    """Keep the search of a script's variables out of pytest's objects, which would take most of a short test's time."""
+    from starling._hooks import variables
+
+    is_ours, runner = variables.is_ours, ("_pytest.", "pluggy.", "xdist.", "execnet.")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(variables, "is_ours", lambda module: is_ours(module) or str(module).startswith(runner))
+        yield
+
+
 @pytest.fixture
 def group(tmp_path, monkeypatch):
     """Make this process the only rank of a process group."""

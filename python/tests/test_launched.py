@@ -49,7 +49,7 @@ def test_unequal_batches_a_plateau_and_an_unfrozen_layer_give_one_model(tmp_path
     assert first["rate"] == second["rate"] == 0.02
 
 
-@pytest.mark.parametrize("recipe", ["auto", "trickle"])
+@pytest.mark.parametrize("recipe", ["auto", pytest.param("trickle", marks=pytest.mark.long)])
 def test_the_speaker_ends_each_loop_with_its_weights(tmp_path, recipe):
     launch(tmp_path, "decides.py early", f"--peers=2 --set=train.recipe={recipe}")
     first, second = results(tmp_path)

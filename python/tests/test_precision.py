@@ -15,7 +15,9 @@ pytestmark = [
 ]
 
 
-@pytest.mark.parametrize(("recipe", "parameters"), [("auto", "shared"), ("trickle", "copied")])
+@pytest.mark.parametrize(
+    ("recipe", "parameters"), [("auto", "shared"), pytest.param("trickle", "copied", marks=pytest.mark.long)]
+)
 def test_updates_below_the_resolution_of_bfloat16_survive(tmp_path: pathlib.Path, recipe: str, parameters: str) -> None:
     flags: tuple[str, ...] = ("--set", f"train.recipe={recipe}")
     if recipe == "trickle":  # the script needs both moves to spread equally fast, whichever peer is slower

@@ -54,6 +54,7 @@ def processes_in(folder):
 
 @needs_program
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_cpu_passes_whatever_the_folder_the_environment_and_the_speeds(temporary, tmp_path, monkeypatch):
     for name in "agent.yaml", "torch.py", "json.py":
         (tmp_path / name).write_text("?")

@@ -107,7 +107,7 @@ var rules = []rule{
 	},
 	{
 		regexp.MustCompile(`^(pip install \./starling_mesh|tar xzf starling)-`),
-		"needs a release, which .ci/run installs tests: the version must be the program's",
+		"needs a release, which make release-check tests: the version must be the program's",
 		func(r *reader, c command) error {
 			return r.run(`starling version | grep -F "starling ` + strings.Split(c.text, "-")[1] + ` "`)
 		},

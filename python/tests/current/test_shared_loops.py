@@ -1,5 +1,7 @@
 """Plain loops, accelerate and Lightning train their portion of each batch."""
 
+import multiprocessing
+
 import accelerate
 import lightning
 import pytest
@@ -128,6 +130,8 @@ def train(tmp_path_factory, monkeypatch):
             return job
         with clocked(tmp_path_factory.mktemp("peer"), monkeypatch, advance, start, portions=portions) as agent:
             loop(job)
+        for worker in multiprocessing.active_children():  # a loader that is collected would wait 5 s for each
+            worker.terminate()
         job.messages = agent.steps
         return job
 

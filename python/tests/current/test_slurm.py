@@ -74,7 +74,7 @@ def submit(tmp_path):
     return run
 
 
-@pytest.mark.parametrize("devices", [1, 2])
+@pytest.mark.parametrize("devices", [1, pytest.param(2, marks=pytest.mark.long)])
 def test_each_task_trains_as_if_alone(submit, tmp_path, devices):
     (tmp_path / "lightning_logs").mkdir()  # of a run without Slurm
     output = submit(ROOT / "deploy/slurm/starling.sbatch", "python3", "train.py", str(devices), "1")
@@ -96,6 +96,7 @@ def test_an_output_that_the_peers_share_is_reported(submit, tmp_path):
     assert re.search(r"shared by all peers.*\n\./model\.pt\n$", output), output
 
 
+@pytest.mark.long
 def test_the_tasks_are_one_peer_with_the_command_of_the_manual(submit, tmp_path):
     [command] = re.findall(r"(?ms)^srun bash -c .*?train\.py$", (ROOT / "docs/CLUSTERS.md").read_text())
     output = submit("-c", command + " 1 2")

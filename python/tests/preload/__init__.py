@@ -16,6 +16,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+from importlib.util import find_spec
 
 HERE = pathlib.Path(__file__).parent
 
@@ -23,6 +24,8 @@ HERE = pathlib.Path(__file__).parent
 @functools.cache
 def python(*modules: str) -> tuple[str, ...]:
     """Return the command that runs a script with starling and these modules imported."""
+    if "torch" in modules and find_spec("torch._dynamo"):
+        modules += ("torch._dynamo",)  # the first optimizer would import it, which takes seconds
     if "torch" in modules and "on_device" in sys.modules:
         modules += ("on_device",)
     folder = tempfile.mkdtemp()  # a TemporaryDirectory would be removed by any fork that drops it

@@ -1,4 +1,4 @@
-"""Builds a release and a Git repository from the working tree. .ci/run installs runs these tests.
+"""Builds a release and a Git repository from the working tree. .ci/release-check installs runs these tests.
 
 They compile with the flags of builds that CI makes anyway, so that Go finds the dependencies in its cache.
 """

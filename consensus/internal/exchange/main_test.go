@@ -1,0 +1,9 @@
+package exchange
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.RunWithBallast(m) }
