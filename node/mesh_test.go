@@ -141,18 +141,20 @@ func TestDifferingSettingsWarnOnce(t *testing.T) {
 	})
 }
 
+// In real time, the peers may train apart for so long that one closes the link itself, to fetch the other's model.
 func TestNeighbourDetectsCrash(t *testing.T) {
-	t.Parallel()
-	var s console
-	a := startWithConsole(t, agentConfig(t, "a"), &s)
-	b := start(t, open(t, agentConfig(t, "b", a.Addrs()...)))
-	s.eventually(t, "joined     b")
-	b.kill(ErrKilled)
-	<-b.done
-	s.eventually(t, "left       b has lost its connection")
-	before := a.Estimate().Steps
-	testkit.Eventually(t, "a goes on", func() bool { return a.Estimate().Steps > before+20 })
-	a.stop(t)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		var s console
+		a := startWithConsole(t, sim.config(t, "a"), &s)
+		b := start(t, open(t, sim.config(t, "b", a.Addrs()...)))
+		s.eventually(t, "joined     b")
+		b.kill(ErrKilled)
+		<-b.done
+		s.eventually(t, "left       b has lost its connection")
+		before := a.Estimate().Steps
+		testkit.Eventually(t, "a goes on", func() bool { return a.Estimate().Steps > before+20 })
+		a.stop(t)
+	})
 }
 
 func TestFixedMembersFollowGraph(t *testing.T) {
