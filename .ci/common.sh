@@ -57,13 +57,6 @@ pytest() { # interpreter arguments...
   rm "$log"
 }
 
-# pytest_current uses the current libraries. Two workers take the files from one queue, in alphabetical order.
-pytest_current() { # arguments...
-  libraries
-  build
-  pytest bin/current/bin/python -n 2 --dist loadfile --no-loadscope-reorder "$@"
-}
-
 # pytest_installs runs the tests of the wheel, the Git URL, python/ and the files of a release.
 pytest_installs() { # arguments...
   local hatchling
@@ -77,11 +70,15 @@ pytest_installs() { # arguments...
 # step runs a function, and reports its times against the budget that the script defines for it. The processor time
 # leaves out processes that outlive their parents, such as the peers of starling run.
 step() {
-  local TIMEFORMAT='%0R %0U %0S' wall user system
+  local TIMEFORMAT='%0R %0U %0S' wall user system status
   printf '== %s\n' "$1"
-  { time ("$1" 2>&3 3>&-); } 3>&2 2>"bin/$1.time"
+  set +e # a test of the status would also turn it off within the function
+  { time { (set -e && "$1") 2>&3 3>&-; }; } 3>&2 2>"bin/$1.time"
+  status=$?
+  set -e
   read -r wall user system <"bin/$1.time"
   report "$1" "$wall" ", and $((user + system)) s of processor time" | tee "bin/$1.time"
+  return "$status"
 }
 
 report() { # name seconds [remark]

@@ -1,6 +1,6 @@
 """Builds a release and a Git repository from the working tree. .ci/release-check installs runs these tests.
 
-They compile with the flags of builds that CI makes anyway, so that Go finds the dependencies in its cache.
+They compile with the flags of builds that other checks make anyway, so that Go finds the dependencies in its cache.
 """
 
 import os
