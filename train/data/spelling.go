@@ -41,7 +41,11 @@ func (s Schema) translate(names, known []string) []float64 {
 // translateOwn is Schema.translate for the values of a site, given their rows. A value must match exactly if another
 // spelling of it has enough rows there.
 func (s *Sheet) translateOwn(schema Schema, names []string, rows []int, known []string) []float64 {
-	to, exact := schema.translate(names, known), translate(names, known)
+	exact := translate(names, known)
+	if !schema.Folds {
+		return exact
+	}
+	to := translateFolded(names, known)
 	for _, group := range bySpelling(names) {
 		for _, i := range group {
 			if slices.ContainsFunc(group, func(other int) bool { return other != i && rows[other] >= s.config.MinRows }) {
