@@ -86,6 +86,13 @@ class Host:
         return self.folder / command[-1]
 
 
+def wait_for(condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
 def pair(folder: pathlib.Path, script: Callable[[], Any]) -> list[Any]:
     """Run a script on two connected peers."""
     a, b = Host(folder / "a"), Host(folder / "b")
@@ -123,10 +130,7 @@ def join_late(folder: pathlib.Path, script: Callable[[Callable[[int], None]], An
     a, b = Host(folder / "a", "sooner"), Host(folder / "b", "sooner")
     a.start(lambda: script(pace))
     try:
-        deadline = time.monotonic() + PATIENCE
-        while not (folder / "late").exists():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        wait_for((folder / "late").exists)
         b.start(lambda: script(pace), beside=a)
         try:
             return [a.result(), b.result()]

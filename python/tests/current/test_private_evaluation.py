@@ -1,12 +1,10 @@
 """What the Trainers of two real peers learn of each other's evaluation data."""
 
 import json
-import time
 
 import pytest
 import torch
-from forked import together
-from mesh import PATIENCE
+from forked import together, wait_for
 from starling._agent import board
 from starling._evaluation import sealing
 from starling.huggingface import MeshCallback
@@ -49,13 +47,6 @@ def readable(notes, secrets):
                 yield sealing.unseal(secret, note)
             except ValueError:
                 continue
-
-
-def wait_for(condition):
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 @pytest.mark.parametrize("same", [False, True])
