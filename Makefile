@@ -38,7 +38,7 @@ quick: ## run the quickest Go tests
 	$(GO) test -short -vet=off -p 4 ./...
 
 .PHONY: test
-test: ## run the default tier of tests, in 3 to 4 minutes; it needs only Go
+test: ## run the default tier of tests, in about 3 minutes; it needs only Go
 	$(GO) test ./...
 
 .PHONY: release-check

@@ -142,7 +142,7 @@ func TestSlowPeersDataCount(t *testing.T) {
 		{Recipe: "quorum", Mix: Fresh},
 		{Recipe: "quorum", Quorum: 4},
 	}
-	for _, name := range recipeList() {
+	for _, name := range testkit.Scale([]string{"auto", "backup"}, recipeList()) {
 		cases = append(cases, Options{Recipe: name})
 	}
 	for _, o := range cases {

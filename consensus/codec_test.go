@@ -133,7 +133,7 @@ func TestCodecsReachTheOptimum(t *testing.T) {
 
 // Sparse codecs diverge with a gamma that Compose refuses, and converge with the largest that it accepts.
 func TestSparseCodecsNeedASmallGamma(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, c := range []struct {
 		codec vec.Codec
 		gamma float64
@@ -186,7 +186,8 @@ func TestSilentLossDoesNotAccumulate(t *testing.T) {
 		}
 		return p.settled(until)
 	}
-	for _, c := range []vec.Codec{{Kind: vec.Int8}, {Kind: vec.TopK}, {Kind: vec.Slim}, {Kind: vec.Fragment}} {
+	codecs := []vec.Codec{{Kind: vec.Int8}, {Kind: vec.TopK}, {Kind: vec.Slim}, {Kind: vec.Fragment}}
+	for _, c := range testkit.Scale(codecs[:1], codecs) {
 		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: codec.DefaultGamma(c.WithDefaults())}
 		exact := newQuadratic(t, o, 0.02).settled(until)
 		if got := run(o, false); got > 1.2*exact {

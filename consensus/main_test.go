@@ -12,7 +12,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	checks := "8"
+	checks := "4"
 	if testing.Short() || testkit.Race {
 		checks = "2"
 	}

@@ -13,7 +13,8 @@ import (
 func TestChocoMatchesDenseEstimates(t *testing.T) {
 	testkit.Numerical(t)
 	const until = 600_000
-	for _, c := range []vec.Codec{{}, {Kind: vec.TopK, Keep: 0.05}, {Kind: vec.Slim}} {
+	codecs := []vec.Codec{{Kind: vec.TopK, Keep: 0.05}, {}, {Kind: vec.Slim}}
+	for _, c := range testkit.Scale(codecs[:1], codecs) {
 		o := Options{Recipe: "choco", Codec: c}
 		p := newQuadratic(t, o, 0.02)
 		p.step = jitter(3, map[Peer]float64{"a": 4})

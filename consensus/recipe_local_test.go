@@ -44,7 +44,7 @@ func (u uneven) bias() float64 {
 
 // As FedNova shows, unequal numbers of local steps bias the average, and normalising the updates removes the bias.
 func TestUnequalWorkMovesTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	bias := map[string]float64{}
 	for name, o := range map[string]Options{
 		"plain":      {Recipe: "dpsgd", Budget: 8000},

@@ -108,7 +108,7 @@ func TestRobustRulesResistAttackers(t *testing.T) {
 	if plain < 250 {
 		t.Errorf("the plain average is wrong by %.2g, want it broken", plain)
 	}
-	for _, recipe := range []string{"quorum", "pulse", "dpsgd"} {
+	for _, recipe := range testkit.Scale([]string{"quorum"}, []string{"quorum", "pulse", "dpsgd"}) {
 		for rule, most := range map[Robust]float64{Clip: 4, Trim: 1, NNA: 1} {
 			o := robustQuorum(rule, 2)
 			o.Recipe = recipe

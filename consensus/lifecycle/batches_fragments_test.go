@@ -7,6 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -31,7 +32,7 @@ func onBlock(see func(consensus.Peer, consensus.Train)) func(*run) {
 
 // The 4-bit codes add a few percent to the variance of a step, and so about 15 % to its deviation.
 func TestSharedSGDInFragmentsFollowsTheLoneRun(t *testing.T) {
-	for s := range uint64(7) {
+	for s := range testkit.Scale[uint64](3, 7) {
 		random := seed.Stream(s, "speeds")
 		speeds := make([]float64, 2+s)
 		sum := 0.0

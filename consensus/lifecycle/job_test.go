@@ -10,9 +10,10 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
-var faultSeeds = flag.Int("seeds", 24, "number of random runs in TestTheClockUnderFaults")
+var faultSeeds = flag.Int("seeds", 24, "number of random runs with faults; some tests take a part of them")
 
 var gaining = []string{"auto", "trickle"}
 
@@ -229,7 +230,7 @@ func TestDifferencesAreReported(t *testing.T) {
 // TestTheClockUnderFaults applies random faults in the first part of a run. The observer checks that no clock runs
 // backwards.
 func TestTheClockUnderFaults(t *testing.T) {
-	for seed := range uint64(*faultSeeds) {
+	for seed := range uint64(testkit.Scale(*faultSeeds/4, *faultSeeds)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		speeds := []float64{1}
 		for range 2 + random.IntN(4) {

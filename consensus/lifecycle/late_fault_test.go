@@ -40,7 +40,7 @@ func TestAFaultNearTheEndLeavesOneModel(t *testing.T) {
 	testkit.Numerical(t)
 	const total = 200
 	for name, fault := range lateFaults {
-		for seed := range uint64(*faultSeeds) {
+		for seed := range uint64(testkit.Scale(*faultSeeds/4, *faultSeeds)) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			peers, recipe := 3+random.IntN(4), gaining[seed%2]
 			r := newRun(t, recipe, total, equal(peers), eachPeer(func(r *run, i int) {

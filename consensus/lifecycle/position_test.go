@@ -76,7 +76,7 @@ func TestTheModelHoldsTheTrainingOfTheScript(t *testing.T) {
 	testkit.Numerical(t)
 	for name, timing := range timings {
 		for _, recipe := range gaining {
-			for _, noise := range []float64{10, 0.5} {
+			for _, noise := range testkit.Scale([]float64{10}, []float64{10, 0.5}) {
 				r := newRun(t, recipe, 1000, equal(4), withOdometers(noise), eachPeer(timing))
 				sooner := r.finish()
 				share, reported := r.share("p0"), r.status["p0"].Speedup

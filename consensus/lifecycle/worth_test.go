@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 const costlyTotal = 1500
@@ -31,6 +32,7 @@ func costlyExchanges(t *testing.T, change func(*run)) (r *run, sooner, paused fl
 }
 
 func TestTurnsTakeMoreTimeOnlyIfTheGainRepaysIt(t *testing.T) {
+	testkit.Study(t)
 	r, sooner, paused := costlyExchanges(t, func(*run) {})
 	if sooner < 2.55 || paused < 0.1 || paused > 0.2 { // 1.84 times with pauses of 0.025
 		t.Errorf("the run ends %.2f times sooner, and pauses for %.3f of the time", sooner, paused)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/testnet/sim"
 )
 
@@ -37,6 +38,7 @@ func withFragments(keep func(from consensus.Peer, f consensus.Fragment) bool) fu
 func (j job) neededEnding() float64 { return (2*2.45 + 4.16) * float64(j.params) / (j.mbit * 1e6) }
 
 func TestTheEndingTakesLittleMoreThanItsBytes(t *testing.T) {
+	testkit.Study(t)
 	for _, j := range []job{
 		{params: 82e6, steps: 30, peers: 2, step: 2.5, mbit: 20},
 		{params: 82e6, steps: 30, peers: 4, step: 2.5, mbit: 20},

@@ -203,7 +203,8 @@ func TestInvalidSizesAreOmitted(t *testing.T) {
 
 func TestEveryRecipeHasAnEstimate(t *testing.T) {
 	testkit.Numerical(t)
-	for i, recipe := range consensus.Recipes() {
+	recipes := consensus.Recipes()
+	for i, recipe := range testkit.Scale(recipes[:3], recipes) {
 		set := []string{"train.recipe=" + recipe.Name, "peers.defaults.compute.jitter=10%"}
 		if recipe.Name == "coded" {
 			set = append(set, "topology.graph=full")
@@ -257,7 +258,7 @@ func ranked(t *testing.T, change func(*Question)) *Ranking {
 
 // With ideal links and constant steps the full graph is best; with slow uplinks it is not.
 func TestSuggestWeighsMixingAgainstThroughput(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	free := ranked(t, nil)
 	if best := free.Graphs[0]; best.Graph != "full" || math.Abs(best.Score-1) > 1e-6 {
 		t.Errorf("free links: %+v", best)

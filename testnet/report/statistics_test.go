@@ -71,8 +71,7 @@ func TestBootstrapAgreesWithExactChances(t *testing.T) {
 }
 
 func TestBootstrapCoversTheMedian(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
+	testkit.Study(t)
 	random := rand.New(rand.NewPCG(7, 7))
 	const trials = 400
 	covered := 0

@@ -23,7 +23,7 @@ func TestMeetingsLoseNoModel(t *testing.T) {
 		o, _ := tryMeeting(t.Context(), *traced, logEvents(t))
 		t.Fatal(o.Findings)
 	}
-	err := Meetings(t.Context(), 1, testkit.Scale[uint64](20, 60), func(o Outcome) {
+	err := Meetings(t.Context(), 1, testkit.Scale[uint64](8, 60), func(o Outcome) {
 		for _, f := range o.Findings {
 			t.Errorf("seed %d, %s with %d peers: %s", o.Seed, o.Recipe, o.Peers, f)
 		}

@@ -154,7 +154,7 @@ func (d dialect) save(t *testing.T, s sheet) string {
 // TestEveryDialectGivesTheSameModel also checks that the model reads the same rows to predict from.
 func TestEveryDialectGivesTheSameModel(t *testing.T) {
 	testkit.Numerical(t)
-	for seed := range uint64(200) {
+	for seed := range testkit.Scale[uint64](50, 200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			spec := task.Spec{Dataset: "csv", Label: "y", Model: pick(r, "softmax", "linear"), Missing: "mean", Batch: 4}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/train/data"
 )
 
@@ -82,7 +83,7 @@ func TestTheSchemaDoesNotDependOnTheOrderInWhichSitesStart(t *testing.T) {
 		sheets = append(sheets, sheet(t, i, rows))
 	}
 	var want *data.Schema
-	for seed := range uint64(30) {
+	for seed := range testkit.Scale[uint64](6, 30) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var all []*simulated
 		for i, k := range random.Perm(len(sheets)) {
