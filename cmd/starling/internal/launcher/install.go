@@ -117,8 +117,10 @@ func (r *Run) upload(ctx context.Context, destination string, a agent, program s
 	}
 	cmd := r.ssh(ctx, destination, uploadScript)
 	cmd.Stdin = io.MultiReader(strings.NewReader(strings.TrimSuffix(program, "/starling")+"\n"), bytes.NewReader(content))
-	if err := cmd.Run(); err != nil {
-		return r.explain(cmd, destination, err)
-	}
-	return nil
+	return r.inTurn(ctx, destination, func() error {
+		if err := cmd.Run(); err != nil {
+			return r.explain(cmd, destination, err)
+		}
+		return nil
+	})
 }

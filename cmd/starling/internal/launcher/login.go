@@ -4,6 +4,7 @@ package launcher
 // answer itself, and keeps that connection open for later commands.
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -14,9 +15,11 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // needsUserError is the error of a login that may succeed if ssh can prompt.
@@ -24,7 +27,7 @@ type needsUserError struct{ error }
 
 // withLogin calls try. If that fails for lack of a prompt, it lets the user log in, and calls it again.
 func (l *Launcher) withLogin(ctx context.Context, r *Run, destination string, try func() error) error {
-	err := try()
+	err := r.inTurn(ctx, destination, try)
 	if !errors.As(err, new(needsUserError)) || l.Prompt == nil || l.unattended.Load() {
 		return err
 	}
@@ -46,7 +49,35 @@ func (l *Launcher) withLogin(ctx context.Context, r *Run, destination string, tr
 		cmd.Stderr = said
 		return r.explain(cmd, destination, err)
 	}
-	return try()
+	return r.inTurn(ctx, destination, try)
+}
+
+// maxLogins is the most logins at once through one server. By default, sshd drops some from 10 on (MaxStartups).
+const maxLogins = 8
+
+// logins has a semaphore for each server at which logins begin.
+var logins sync.Map
+
+// inTurn calls login when the first server on the way to a destination has room for it.
+func (r *Run) inTurn(ctx context.Context, destination string, login func() error) error {
+	if destination == Local {
+		return login()
+	}
+	settings := r.sshSettings(ctx, destination)
+	jump, _, _ := strings.Cut(settings["proxyjump"], ",")
+	server := cmp.Or(jump, settings["hostname"]+":"+settings["port"])
+	if settings["proxycommand"] != "" { // any two may lead through one server
+		server = "proxycommand"
+	}
+	value, _ := logins.LoadOrStore(server, make(chan struct{}, maxLogins))
+	turns, _ := value.(chan struct{})
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+		return login()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // These options are in a file, because that is all that ssh passes to the ssh of a ProxyJump.
@@ -66,6 +97,9 @@ func (r *Run) wrapConfig(options string) (string, error) {
 	}
 	text := fmt.Sprintf("%sInclude %s\nHost *\nControlPath %s-%%C\n", options, included, inSocketDir(r.SSHConfig))
 	name := inSocketDir(text) + ".config"
+	if disk.Exists(name) { // the name is a hash of the text
+		return name, nil
+	}
 	return name, host.WritePrivate(name, []byte(text))
 }
 
