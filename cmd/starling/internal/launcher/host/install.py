@@ -1,6 +1,7 @@
 """Install the requirements of the project in the working directory into an environment: install.py FOLDER
 
-A new environment also sees the packages of the Python that runs this, because a provider's PyTorch fits its driver.
+A new environment also sees the packages of the Python that runs this, because a provider's PyTorch fits its driver. A
+project of uv gets exactly what uv sync gives it.
 """
 
 from __future__ import annotations
@@ -22,13 +23,22 @@ from contextlib import ExitStack
 from http.client import HTTPException
 from importlib import metadata
 from pathlib import Path
+from typing import Any
 from urllib.parse import urljoin
 from urllib.request import urlopen
 
 # Debian's Python comes without pip. This version runs on all supported Pythons.
 PIP = "pip-25.2-py3-none-any.whl"
 PIP_SHA256 = "6d67a2b4e7f14d8b31b8b52648866fa717f45a1eb70e83002f4331d07e953717"
-INPUTS = ("requirements*.txt", "requirements/*.txt", "constraints*.txt", "pyproject.toml")
+INPUTS = (
+    "requirements*.txt",
+    "requirements/*.txt",
+    "constraints*.txt",
+    "pyproject.toml",
+    "*.lock",
+    "pylock.toml",
+    "uv.toml",
+)
 STARLING = re.compile(r"(?i)\s*starling[-_](mesh|ml)\b|.*/starling-ml/starling\b")  # the agent brings its own package
 COMMAND = """#!/usr/bin/env python
 import importlib, sys
@@ -38,7 +48,7 @@ if __name__ == "__main__":
 READ_TOML = """import json, sys
 try: import tomllib
 except ImportError: from pip._vendor import tomli as tomllib
-print(json.dumps(tomllib.load(open("pyproject.toml", "rb")).get("project", {}), default=str))"""
+print(json.dumps(tomllib.load(open(sys.argv[1], "rb")), default=str))"""
 
 
 class Environment:
@@ -48,8 +58,8 @@ class Environment:
         self.folder = folder
         self.python = str(folder / "bin" / "python")
 
-    def run(self, code: str) -> str:
-        return subprocess.check_output([self.python, "-I", "-c", code], text=True).strip()
+    def run(self, code: str, *arguments: str) -> str:
+        return subprocess.check_output([self.python, "-I", "-c", code, *arguments], text=True).strip()
 
     def has(self, module: str) -> bool:
         return self.run(f"import importlib.util as u; print(bool(u.find_spec({module!r})))") == "True"
@@ -83,9 +93,25 @@ class Environment:
         """Prefer uv, unless it would replace the host's PyTorch. It does not see inherited packages."""
         uv = shutil.which("uv")
         if uv and not importlib.util.find_spec("torch"):
-            return [uv, "pip", "install", "--python", self.python]
+            # A requirements.txt is written for pip, which takes the best version of all indexes.
+            return [uv, "pip", "install", "--python", self.python, "--index-strategy", "unsafe-best-match"]
         self.ensure_pip()
         return [self.python, "-I", "-m", "pip", "install", "--no-input", "--disable-pip-version-check"]
+
+    def read_toml(self, name: str) -> Any:
+        if not self.has("tomllib"):
+            self.ensure_pip()
+        return json.loads(self.run(READ_TOML, name))
+
+    def uv(self) -> str:
+        """Return the host's uv, or install one apart from this environment's packages."""
+        if found := shutil.which("uv"):
+            return found
+        own = Environment(self.folder / "starling-uv")
+        if not (own.folder / "bin" / "uv").exists():
+            venv.create(own.folder, symlinks=True)
+            subprocess.check_call([*own.installer(), "uv"])
+        return str(own.folder / "bin" / "uv")
 
 
 def download_pip() -> bytes:
@@ -117,9 +143,7 @@ def requirements(environment: Environment, cleanup: ExitStack) -> list[str]:
         rest.write_text("\n".join(line for line in lines if not STARLING.match(line)), encoding="utf-8")
         cleanup.callback(rest.unlink)
         return ["-r", str(rest)]
-    if not environment.has("tomllib"):
-        environment.ensure_pip()
-    project = json.loads(environment.run(READ_TOML))
+    project = environment.read_toml("pyproject.toml").get("project", {})
     if project and "dependencies" not in project.get("dynamic", ()) and "scripts" not in project:
         return [each for each in project.get("dependencies", ()) if not STARLING.match(each)]
     # A build leaves files, which would come back as results of the script.
@@ -127,8 +151,57 @@ def requirements(environment: Environment, cleanup: ExitStack) -> list[str]:
     return [shutil.copytree(".", os.path.join(scratch, "project"), symlinks=True)]
 
 
+def locked(environment: Environment, cleanup: ExitStack) -> list[str]:
+    """Return the arguments that hold the installer to the versions and sources in a lock file of Poetry or PDM."""
+    name = next(filter(os.path.isfile, ("poetry.lock", "pdm.lock")), "")
+    if not name or Path("requirements.txt").is_file():
+        return []
+    packages = [each for each in environment.read_toml(name).get("package", ()) if not STARLING.match(each["name"])]
+    versions: dict[str, set[str]] = {}
+    for package in packages:
+        if package.keys() & {"source", "git", "path", "url"}:
+            sys.exit(f"{name} takes {package['name']} from a source of its own: export it to requirements.txt")
+        versions.setdefault(package["name"], set()).add(package["version"])
+    constraints = Path(cleanup.enter_context(tempfile.TemporaryDirectory()), "constraints.txt")
+    # A package with several versions has one for each system, among which the installer chooses.
+    constraints.write_text("".join(f"{each}=={min(found)}\n" for each, found in versions.items() if len(found) == 1))
+    return ["-c", str(constraints)]
+
+
+def belongs_to_uv() -> bool:
+    text = Path("pyproject.toml").read_text("utf-8", "replace") if Path("pyproject.toml").is_file() else ""
+    has_settings = Path("uv.lock").is_file() or Path("uv.toml").is_file() or re.search(r"(?m)^\s*\[+tool\.uv\b", text)
+    return bool(has_settings and re.search(r"(?m)^\s*(dependencies\s*=|\[tool\.uv\.workspace)", text))
+
+
+def install_with_uv(environment: Environment, cleanup: ExitStack) -> None:
+    """Install a project of uv, or a pylock.toml. It removes no package, because the environment may be the user's."""
+    uv = environment.uv()
+    if not os.path.exists(environment.python):
+        subprocess.check_call([uv, "venv", "--allow-existing", str(environment.folder)])
+    python = ["--python", environment.python]  # without it, uv may replace the whole environment
+    if belongs_to_uv():
+        sync = [uv, "sync", *python, "--inexact", "--no-install-package", "starling-mesh"]
+        if Path("uv.lock").is_file():
+            sync.append("--frozen")
+        else:  # it would come back as a result of the script
+            cleanup.callback(Path("uv.lock").unlink, missing_ok=True)
+        subprocess.check_call(sync, env={**os.environ, "UV_PROJECT_ENVIRONMENT": str(environment.folder)})
+    else:
+        subprocess.check_call([uv, "pip", "install", *python, "-r", "pylock.toml"])
+    if not environment.has("numpy"):
+        subprocess.check_call([uv, "pip", "install", *python, "numpy"])
+
+
+def install_requirements(environment: Environment, cleanup: ExitStack) -> None:
+    if not os.path.exists(environment.python):
+        environment.create()
+    wanted = [*requirements(environment, cleanup), *locked(environment, cleanup)]
+    subprocess.check_call([*environment.installer(), "numpy", *wanted])
+
+
 def install(environment: Environment) -> None:
-    if not Path("requirements.txt").is_file() and not Path("pyproject.toml").is_file():
+    if not any(map(os.path.isfile, ("requirements.txt", "pyproject.toml", "pylock.toml"))):
         sys.exit("the project has no requirements.txt or pyproject.toml: list the script's packages in one")
     inputs = [file.read_bytes() for pattern in INPUTS for file in sorted(Path().glob(pattern))]
     wanted = hashlib.sha256(repr([sys.version, inputs]).encode()).hexdigest()
@@ -136,12 +209,13 @@ def install(environment: Environment) -> None:
     with (environment.folder / "starling-installed").open("a+") as stamp, ExitStack() as cleanup:
         fcntl.flock(stamp, fcntl.LOCK_EX)  # hosts may share a file system
         stamp.seek(0)
-        if not os.path.exists(environment.python):
-            environment.create()
-        elif stamp.read() == wanted:
+        if os.path.exists(environment.python) and stamp.read() == wanted:
             return
         stamp.truncate(0)
-        subprocess.check_call([*environment.installer(), "numpy", *requirements(environment, cleanup)])
+        if belongs_to_uv() or Path("pylock.toml").is_file():
+            install_with_uv(environment, cleanup)
+        else:
+            install_requirements(environment, cleanup)
         stamp.write(wanted)
 
 
