@@ -57,6 +57,13 @@ func (s *server) checkScript(ctx context.Context, script Script) (Report, error)
 	python, args := s.interpreter(env, program, script.Command[1:])
 	anyPython := cmp.Or(python, findPython(env))
 	notes := s.findRoots(ctx, env, anyPython)
+	if script.Attach {
+		hidden, err := checkVisible(s.workDir(), script.Command)
+		if err != nil {
+			return Report{}, err
+		}
+		notes = append(notes, hidden...)
+	}
 	if script.TryGPU {
 		notes = append(notes, s.tryGPU(ctx, env, anyPython)...)
 	}
