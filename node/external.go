@@ -39,7 +39,7 @@ func (n *Node) openExternal() error {
 	if err != nil {
 		return err
 	}
-	supervisor := script.Config{Worker: trainer, BeforeStart: n.options.BeforeScript}
+	supervisor := script.Config{Worker: trainer, BeforeStart: n.options.BeforeScript, Gate: n.options.Gate}
 	n.external, err = worker.OpenExternal(supervisor, remote.Config{
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/task"
@@ -59,6 +60,8 @@ type Options struct {
 	BeforeScript func()
 	// Hold, if set, keeps the last checkpoint in memory when the disk has no room for it.
 	Hold checkpoint.Holder
+	// Gate is for starling run, whose command may train several models and so outlast the node.
+	Gate *sequence.Gate
 }
 
 // Node is an open peer. It listens from Open on, and trains during Run.

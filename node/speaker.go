@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/speaker"
@@ -35,7 +36,11 @@ func (n *Node) openSpeaker() (config.Worker, error) {
 		return c, nil
 	}
 	board := speaker.New(n.config.Name, c.Speakers)
-	socket, stop, err := speaker.Serve(board, func(text string) {
+	newDir := environ.SocketDir
+	if n.options.Gate != nil {
+		newDir = n.options.Gate.SocketDir
+	}
+	socket, stop, err := speaker.Serve(board, newDir, func(text string) {
 		notice.Advice.Sayf(n.options.Say, "warning", "%s", text)
 	})
 	if err != nil {

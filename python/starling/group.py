@@ -1,6 +1,7 @@
 """Several processes that train one model together, as under torchrun: to the mesh they are one peer."""
 
 from __future__ import annotations
+from ._agent import gate
 
 import atexit
 import logging
@@ -51,6 +52,8 @@ class Group(Mesh):
         with self._holdings.as_script():  # collectives of objects use the current device
             self._combined = checks.combine(self._holdings)
             socket = self._common_socket(socket)
+            if socket and any(channel.gather(self.rank == 0 and gate.has_finished())):
+                gate.skip()
         self._replicated = self._combined.division.replicated
         self._remotes = self._combined.remotes
         self._follower: Follower | None = None

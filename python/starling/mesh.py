@@ -1,6 +1,7 @@
 """The turns of a training loop and the agent beside it."""
 
 from __future__ import annotations
+from ._agent import gate
 
 import atexit
 import logging
@@ -76,6 +77,8 @@ class Mesh:
         """Join the mesh of the agent at socket, by default $STARLING_SOCKET; without one, train alone."""
         self.state = State(model)
         socket = "" if importing_main() else socket or own_agent.address()
+        if socket and self.ranks == 1 and gate.has_finished():
+            gate.skip()
         # These two are the interface for Group and for the package's other parts. Scripts do not use them.
         self.session: Session = Session(self, model, socket, self._agent_can_stop, self._publish)
         self.connection = Connection(self.session, parameters or model.parameters)

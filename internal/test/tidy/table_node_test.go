@@ -34,7 +34,7 @@ var nodeRules = map[string]importRule{
 		why: "built-in models, Go trainers and scripts share one description",
 	},
 	"node/internal/script": {
-		may: []string{"internal/notice", "node/config", "train/remote", "internal/subprocess"},
+		may: []string{"internal/notice", "node/config", "train/remote", "internal/subprocess", "internal/sequence"},
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/speaker": {
@@ -50,6 +50,7 @@ var nodeRules = map[string]importRule{
 			"internal/notice",
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
 			"consensus/fragment", "consensus/protocol", "node/checkpoint", "consensus/retention", "internal/cores",
+			"internal/sequence",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},
@@ -71,7 +72,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node": {
 		may: []string{
-			"internal/notice",
+			"internal/notice", "internal/sequence", "internal/environ",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard", "consensus/protocol",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",

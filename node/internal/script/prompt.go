@@ -23,7 +23,7 @@ func (s *Supervisor) shareTerminal(child *subprocess.Child) (release func()) {
 	}
 	s.terminal.Store(terminal)
 	stop := make(chan struct{})
-	if terminal != nil && s.listener != nil { // only the agent sees the steps
+	if terminal != nil && s.listener() != nil { // only the agent sees the steps
 		go s.explainPrompts(terminal, stop)
 	}
 	return func() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/notice"
+	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/train/remote"
@@ -21,20 +22,24 @@ import (
 // Config configures a Supervisor.
 type Config struct {
 	config.Worker
-	BeforeStart func() // may be nil
+	BeforeStart func()         // may be nil
+	Gate        *sequence.Gate // may be nil
 }
 
 // Supervisor runs a training script and restarts it when it fails.
 type Supervisor struct {
-	config   Config
-	socket   string
-	listener *remote.Listener // nil if the agent runs in another process
-	say      func(format string, args ...any)
-	exited   chan Exit // receives at most one value
+	config Config
+	socket string
+	owner  atomic.Pointer[owner]
+	exited chan Exit // receives at most one value for each owner
 
-	trained     atomic.Bool      // the script has completed a step, so a restart may succeed
-	completed   atomic.Bool      // see SetCompleted
-	resumeKnown chan struct{}    // closed by SetResumed
+	handover   sync.Mutex  // orders HandOver and NoRestarts
+	handedOver atomic.Bool // the owner is ending, and the script waits for the next one
+
+	trained     atomic.Bool   // the script has completed a step, so a restart may succeed
+	completed   atomic.Bool   // see SetCompleted
+	resumeKnown chan struct{} // closed by SetResumed
+	resumeOnce  sync.Once
 	signals     <-chan os.Signal // forwarded to the script
 	restart     chan struct{}    // requests a restart
 	ending      chan struct{}    // closed by NoRestarts
@@ -82,14 +87,20 @@ const reapTimeout = 10 * time.Second
 // signalSpread is the time within which a signal to all processes of a service is assumed to reach the agent.
 const signalSpread = 2 * time.Second
 
-// Start runs c.Command in the background. The caller must call SetResumed.
+// Start runs c.Command in the background, or takes over the command that waits at c.Gate. The caller must call
+// SetResumed.
 func Start(c Config, socket string, listener *remote.Listener, say func(string, ...any)) *Supervisor {
+	if s, waits := c.Gate.Waiting().(*Supervisor); waits {
+		s.takeOver(&owner{listener, say})
+		return s
+	}
 	s := &Supervisor{
-		config: c, socket: socket, listener: listener, say: say,
-		exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
+		config: c, socket: socket,
+		exited: make(chan Exit, 2), resumeKnown: make(chan struct{}),
 		restart: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
 		ending: make(chan struct{}),
 	}
+	s.owner.Store(&owner{listener, say})
 	signals, stopSignals := subprocess.UserSignals()
 	s.signals = signals
 	go func() {
@@ -106,7 +117,7 @@ func (s *Supervisor) SetResumed(resumes bool) {
 	if resumes {
 		s.trained.Store(true)
 	}
-	close(s.resumeKnown)
+	s.resumeOnce.Do(func() { close(s.resumeKnown) })
 }
 
 // run restarts the script until it succeeds, exhausts its restarts or is stopped. A run longer than maxBackoff resets
@@ -126,7 +137,7 @@ func (s *Supervisor) run() {
 		}
 		if time.Since(began) > maxBackoff {
 			backoff, failures = minBackoff, 0
-			if s.listener == nil {
+			if s.listener() == nil {
 				s.trained.Store(true) // assumed, since only the agent sees its steps
 			}
 		}
@@ -135,7 +146,7 @@ func (s *Supervisor) run() {
 		case <-s.ending:
 			return
 		}
-		incompatible := s.listener != nil && s.listener.Incompatible()
+		incompatible := s.listener() != nil && s.listener().Incompatible()
 		overwrites := s.Completed() && len(s.config.Speakers) > 0 // it would skip its loop, and save empty results
 		permanent := errors.As(err, new(permanentError)) || overwrites || incompatible || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || permanent {
@@ -190,6 +201,10 @@ func (s *Supervisor) runOnce() (stderr string, err error) {
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
 	for name, value := range s.config.Env {
 		command.Env = append(command.Env, name+"="+value)
+	}
+	if gate := s.config.Gate; gate != nil {
+		gate.Starting(s)
+		command.Env = append(command.Env, sequence.Variable+"="+gate.Socket())
 	}
 	stdout, endRelay := subprocess.Relay(os.Stdout)
 	defer endRelay()
@@ -320,13 +335,21 @@ func (s *Supervisor) Restart() {
 }
 
 // NoRestarts announces the shutdown: a script that fails from now on is neither restarted nor reported.
-func (s *Supervisor) NoRestarts() { s.endOnce.Do(func() { close(s.ending) }) }
+func (s *Supervisor) NoRestarts() {
+	s.handover.Lock()
+	defer s.handover.Unlock()
+	if !s.handedOver.Load() {
+		s.endOnce.Do(func() { close(s.ending) })
+	}
+}
 
 // Stop terminates the script and waits for it. A script that was notified of the end of the run first gets time to
-// exit by itself, until abort is closed.
+// exit by itself, until abort is closed. After HandOver it does nothing.
 func (s *Supervisor) Stop(notified bool, abort <-chan struct{}) {
+	if s.NoRestarts(); s.handedOver.Load() {
+		return
+	}
 	s.notified, s.abort = notified, abort
-	s.NoRestarts()
 	close(s.stopping)
 	<-s.done
 }

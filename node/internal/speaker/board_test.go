@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/environ"
 )
 
 type boards map[consensus.Peer]*Board
@@ -94,7 +95,7 @@ func TestNotesAreBounded(t *testing.T) {
 func TestAScriptLearnsOfAStop(t *testing.T) {
 	b := newBoard("a")
 	warnings := make(chan string, 1)
-	socket, stop, err := Serve(b, func(text string) { warnings <- text })
+	socket, stop, err := Serve(b, environ.SocketDir, func(text string) { warnings <- text })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-
-	"github.com/starling-ml/starling/internal/environ"
 )
 
 // Variable gives a script the path of the socket.
@@ -30,9 +28,9 @@ type reply struct {
 }
 
 // Serve answers one request on each connection to a private Unix socket. Unlike the trainer's socket, it works in any
-// process of the script, and also before and after training.
-func Serve(b *Board, warn func(text string)) (socket string, stop func(), err error) {
-	dir, err := environ.SocketDir()
+// process of the script, and also before and after training. newDir creates the socket's folder, and stop deletes it.
+func Serve(b *Board, newDir func() (string, error), warn func(text string)) (socket string, stop func(), err error) {
+	dir, err := newDir()
 	if err != nil {
 		return "", nil, fmt.Errorf("create the socket for worker.speakers: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
@@ -42,9 +43,9 @@ func (e *External) awaitFirst() (*remote.Trainer, error) {
 		return t, nil
 	case exit := <-e.script.Exited():
 		if exit.Err == nil {
-			exit.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
+			exit.Err = fmt.Errorf("%w: %s %w: call starling.wrap in it (docs/PYTORCH.md), or attach "+
 				"as docs/reference/TRAINER.md says; run a command that only evaluates without Starling",
-				script.ErrFailed, e.script)
+				script.ErrFailed, e.script, sequence.ErrUnattached)
 		}
 		return nil, exit.Err
 	case <-e.cancel:

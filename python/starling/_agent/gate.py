@@ -1,0 +1,40 @@
+"""Asks the agent of starling run which training of the command this process is.
+
+docs/reference/STAGES.md has the rules.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import sys
+from typing import NoReturn
+
+VARIABLE = "STARLING_GATE"
+
+
+def has_finished() -> bool:
+    """Wait until this process may attach. Report whether its training has finished before the command restarted."""
+    if not os.environ.get(VARIABLE):
+        return False
+    try:
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(None)  # the script may have set a default, and the last model is being saved
+            connection.connect(os.environ[VARIABLE])
+            connection.sendall(json.dumps({"pid": os.getpid(), "arguments": list(map(str, sys.argv))}).encode())
+            with connection.makefile("rb") as stream:
+                reply = json.loads(stream.readline())
+    except (OSError, ValueError) as error:
+        raise ConnectionError(f"the agent has ended ({error}): starling run logs prints its output") from error
+    if reply["error"]:
+        raise SystemExit(f"starling: {reply['error']}")
+    return bool(reply["skip"])
+
+
+def skip() -> NoReturn:
+    """End this process successfully. No handler of the script runs, because it might save the untrained model."""
+    print("starling: this training has finished before, so its process ends and its files stay", file=sys.stderr)
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(0)
