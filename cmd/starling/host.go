@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/internal/notice"
 )
 
 // newHost returns `starling host`, which starling run calls on its hosts.
@@ -29,43 +26,5 @@ func newHost() *cobra.Command {
 		return host.Keep(cmd.Context(), args[0], *rejoin)
 	}
 	cmd.AddCommand(keep, newHostAgent())
-	return cmd
-}
-
-// newHostAgent returns a starling exec that keeps its own output apart from that of its script.
-func newHostAgent() *cobra.Command {
-	u := &up{}
-	cmd := newExecOf(u)
-	cmd.Use, cmd.Example = "agent [flags] -- COMMAND [ARGUMENT...]", ""
-	result := cmd.Flags().String("result", "", "file for the result as JSON")
-	log := cmd.Flags().String("log", "", "file to which the agent appends its lines")
-	exec := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		out, err := os.Create(*result)
-		if err != nil {
-			return err
-		}
-		defer out.Close()
-		lines, err := host.OpenLines(*log)
-		if err != nil {
-			return err
-		}
-		defer lines.Close()
-		folder := filepath.Dir(*result)
-		u.notify = func(n notice.Notice) { host.Notify(folder, n) }
-		u.hold = host.Holder(folder)
-		say := notice.Tap(linePrinter(lines), u.notify)
-		u.beforeScript = func() {
-			if err := host.Preserve(folder); err != nil {
-				notice.Warning.Sayf(say, "storage", "the restarted script may overwrite its files: %v", err)
-			}
-		}
-		cmd.SetOut(out)
-		cmd.SetErr(lines)
-		if err := cmd.Flags().Set("json", "true"); err != nil {
-			return err
-		}
-		return exec(cmd, args)
-	}
 	return cmd
 }

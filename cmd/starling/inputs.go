@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/settings"
 )
@@ -49,6 +50,7 @@ func completeFlag(cmd *cobra.Command, flag string, words []string) {
 var reserved = []string{
 	"STARLING_SOCKET", "STARLING_BOARD", node.RunKeyVariable, startVariable, joinVariable,
 	host.SlowVariable, host.AttachVariable, host.CopyVariable,
+	host.RecordsVariable, sequence.Variable,
 }
 
 // read reads the configuration files.

@@ -65,7 +65,7 @@ func newRun() *cobra.Command {
 	flags.BoolVar(&r.resume, "resume", false, "continue the last run with another command or on other hosts")
 	flags.BoolVar(&r.detach, "detach", false, "return as soon as the peers have started")
 	flags.BoolVar(&r.compares, "compare", false, "train on the first host alone and then on all, and compare both")
-	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch())
+	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch(), newRunClean())
 	return cmd
 }
 
@@ -101,6 +101,9 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 	if l.run, err = l.Start(cmd.Context(), r.settings, intent); err != nil {
 		return notStarted(err)
 	}
+	if l.run.Stage == launcher.Done {
+		return l.Redeliver(cmd.Context(), l.run)
+	}
 	l.warnOfTunnels()
 	l.Say("next", "%s shows the run and fetches its model", hint.Command("run", "attach"))
 	return nil
@@ -118,6 +121,9 @@ func (l launched) launch(ctx context.Context, s launcher.Settings, intent launch
 	if l.run, err = l.Start(ctx, s, intent); err != nil {
 		return notStarted(err)
 	}
+	if l.run.Stage == launcher.Done {
+		return l.Redeliver(ctx, l.run)
+	}
 	advice := "Ctrl-C stops the run"
 	if !l.run.NeedsLauncher() {
 		advice += "; it continues if this terminal closes"
@@ -125,6 +131,10 @@ func (l launched) launch(ctx context.Context, s launcher.Settings, intent launch
 	err = l.watch(ctx, page, advice)
 	if signal.Stop(pressed); !errors.Is(err, context.Canceled) { // Stop waits for a signal that is being delivered
 		return err
+	}
+	if l.run.Stage == launcher.Delivering {
+		l.Say("paused", "the run has finished, and the same command completes the delivery of its results")
+		return exit{code: exitcode.Interrupted}
 	}
 	if len(pressed) == 0 {
 		l.Say("detached", "the run continues: %s shows it again", hint.Command("run", "attach"))

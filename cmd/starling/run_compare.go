@@ -71,7 +71,7 @@ func (r *runFlags) checkComparable(l launched) error {
 		return usage("--compare needs to know the peers in advance: give --peers a number")
 	case len(r.settings.Peers) < 2:
 		return usage("--compare needs at least two peers: name more in --hosts or --peers")
-	case err == nil && !last.Ended && !r.fresh:
+	case err == nil && last.Stage != launcher.Done && !r.fresh:
 		return usage("run %s has not ended, and --compare begins anew: add --fresh to replace it", last.Name)
 	}
 	return nil

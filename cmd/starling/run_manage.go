@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -109,7 +110,7 @@ func newRunAdd() *cobra.Command {
 	}
 	flags.add(cmd)
 	return withRun(cmd, func(ctx context.Context, l launched, args []string) error {
-		if l.run.Ended {
+		if l.run.Stage == launcher.Done {
 			return usage("run %s has ended: start a run with all its hosts in --hosts", l.run.Name)
 		}
 		settings := l.run.Settings
@@ -143,6 +144,30 @@ func (l launched) stop(ctx context.Context) error {
 	return nil
 }
 
+func newRunClean() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "clean", Short: "delete this folder's runs from the hosts and from .starling", Args: arguments(0, 0),
+		Long: "Deletes the copies of the project, the checkpoints, the logs and the environment\n" +
+			"of --install. The delivered files and the copies of those that they replaced\n" +
+			"stay. It refuses while a host has the only copy of a result.",
+		Example: "  starling run clean",
+	}
+	force := cmd.Flags().Bool("force", false, "also delete undelivered results, and forget hosts that do not answer")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		l, err := newLaunched(cmd)
+		if err != nil {
+			return err
+		}
+		defer l.Close()
+		err = l.Clean(cmd.Context(), *force)
+		if errors.Is(err, launcher.ErrNoRun) || errors.Is(err, launcher.ErrUndelivered) {
+			return usage("%s", printable(err.Error()))
+		}
+		return err
+	}
+	return cmd
+}
+
 func newRunFetch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fetch [PEER]", Short: "copy the model of this folder's run to this machine", Args: arguments(0, 1),
@@ -152,7 +177,7 @@ func newRunFetch() *cobra.Command {
 	}
 	output := cmd.Flags().StringP("output", "o", "", "`FILE` or DIR/ for the model, as for starling model export")
 	average := cmd.Flags().String("average", "", "write the averaged model (EMA) that the script saved as `NAME`")
-	files := cmd.Flags().StringArray("file", nil, "`PATH` of a file or folder in the script's folder")
+	files := cmd.Flags().StringArray("file", nil, "`PATH` of a file or folder that the script has written")
 	return withRun(cmd, func(ctx context.Context, l launched, args []string) error {
 		if len(*files) > 0 && *output+*average != "" {
 			return usage("--output and --average are for the model, which --file does not copy: use two commands")

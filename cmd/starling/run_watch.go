@@ -82,11 +82,8 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 
 // deliver fetches the model, and the script's files if that model is the result of the run.
 func (l launched) deliver(ctx context.Context, views []launcher.View, want launcher.Wanted) error {
-	if want != (launcher.Wanted{}) {
-		return l.Fetch(ctx, l.run, views, want)
-	}
-	err := l.Deliver(ctx, l.run, views)
-	if errors.Is(err, launcher.ErrAfterTraining) {
+	err := l.Deliver(ctx, l.run, views, want)
+	if errors.Is(err, launcher.ErrAfterTraining) || errors.Is(err, launcher.ErrFailed) {
 		return exit{exitcode.Worker, errors.New(printable(err.Error()))}
 	}
 	return err

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/notice"
+	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
@@ -65,12 +66,15 @@ type up struct {
 	// The agent of starling run sets these.
 	beforeScript func()            // see node.Options
 	hold         checkpoint.Holder // see node.Options
+	gate         *sequence.Gate    // see node.Options
 	notify       func(notice.Notice)
+	trains       func(position uint64) // called before each block of steps
 
 	// An embedded agent sets these.
 	launched      func(*node.Config) error // called before the agent opens, once its ports are reserved
 	formatCommand func(...string) string   // replaces commands
 
+	result     node.Result            // of the last node
 	unrecorded atomic.Pointer[string] // the HTTP address, if the agent could not record it
 	reached    atomic.Bool            // the agent has had a neighbour
 }
@@ -154,7 +158,8 @@ func (u *up) run(cmd *cobra.Command) error {
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted, PeerTimeout: u.require,
-		Command: u.commands(cmd.Flags()), Watch: u.noticePeer, BeforeScript: u.beforeScript, Hold: u.hold,
+		Command: u.commands(cmd.Flags()), Watch: u.watch, BeforeScript: u.beforeScript, Hold: u.hold,
+		Gate:    u.gate,
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
 	if attaches && node.AgentRuns(err) {
@@ -212,6 +217,7 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 	}
 	resumed := n.Estimate().Steps
 	result, err := n.Run(ctx)
+	u.result = result
 	if cause := context.Cause(ctx); errors.Is(cause, node.ErrNoPeer) {
 		return exit{exitcode.NoPeer, fmt.Errorf("%w within %s", node.ErrNoPeer, u.require)}
 	}
@@ -253,10 +259,15 @@ func jsonResult(r node.Result) any {
 	return out
 }
 
-// noticePeer records a message to a neighbour, because a short run can end between two polls of requirePeers.
-func (u *up) noticePeer(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
-	if _, ok := effect.(consensus.Send); ok {
+// watch is the node's Options.Watch.
+func (u *up) watch(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
+	switch effect := effect.(type) {
+	case consensus.Send: // a short run can end between two polls of requirePeers
 		u.reached.Store(true)
+	case consensus.Train:
+		if u.trains != nil {
+			u.trains(uint64(effect.Clock.Position))
+		}
 	}
 }
 

@@ -130,7 +130,7 @@ func TestRunShowsWhyPeersRefuseEachOther(t *testing.T) {
 	testkit.Process(t)
 	w := newWorkplace(t)
 	w.write("train.py", strings.Replace(lineScript, "np.zeros(4,", `np.zeros(4 + ("peer-2" in os.getcwd()),`, 1))
-	w.train("--peers 2").await(`^warning +peer-\d: refused .*model`)
+	w.train("--peers 2").finish(exitWorker, `they refuse each other\npeer-\d: .*model`)
 }
 
 func TestRunShowsTheAnswerOfAGateway(t *testing.T) {

@@ -193,7 +193,7 @@ func TestRunOnThisMachine(t *testing.T) {
 	w.write(".gitignore", "*.safetensors\nold/\n")
 	w.write("old/notes", "")
 	const flags = "--peers 2 --slow peer-2=2 --link 8Mbit --env TOKEN --env A=b=c"
-	w.train(flags).finish(0, `^project +2 files, .*leave out model.safetensors, old/$`, `^checked +peer-2: Python 3`,
+	w.train(flags).finish(0, `^project +2 files, .* also gets .* ignored files$`, `^checked +peer-2: Python 3`,
 		`^result +step 1200 of 1200`, `^model +model-2.safetensors \(1 tensor\), the same on all peers$`)
 	w.checkTrained("model-2.safetensors")
 	if got := w.read("model.safetensors"); got != "the user's own" {
@@ -214,12 +214,13 @@ func TestRunOnThisMachine(t *testing.T) {
 			t.Errorf("peer %d has imported %s", i+1, seen.Package)
 		}
 		w.start("logs", fmt.Sprint("peer-", i+1)).finish(0, "^slowed: "+[]string{"False", "True"}[i])
-		if got := strings.Join(seen.Files, " "); got != ".gitignore old train.py" {
+		if got := strings.Join(seen.Files, " "); got != ".gitignore model.safetensors old train.py" {
 			t.Errorf("peer %d has the files %s", i+1, got)
 		}
 	}
 
-	w.train(flags).finish(0, `^resumed `, `^model +model-2.safetensors`, `has trained nothing more: --fresh`)
+	w.train(flags).finish(0, `^done +run .* has finished`)
+	w.train(flags+" --resume").finish(0, `^resumed `, `^model +model-2.safetensors`, `has trained nothing more: --fresh`)
 	w.train("--peers 1 -o tuned.npz", "--other").finish(0, `^started +run`, `^model +tuned.npz`)
 	w.checkTrained("model-2.safetensors")
 }
@@ -274,9 +275,10 @@ func TestRunEndsIfAScriptFailsAtItsStart(t *testing.T) {
 	run.finish(exitWorker, `failed: peer-2$`, `ValueError: no data on this host`, `run logs peer-2 prints all its output`)
 	w.checkEnded("peer-1", "peer-2")
 
-	w.write("plain.py", "print('training alone')\n")
+	w.write("plain.py", "print('alone', file=open('result', 'w'))\n")
 	w.start("--peers=2", "--http=", "--", w.python, "plain.py").finish(exitWorker,
 		`^warning +peer-1, peer-2: plain.py does not mention starling`, `ended without joining: call starling.wrap`)
+	w.checkFiles("result", "alone\n")
 }
 
 func TestRunBeginsWithoutAPeerThatEndsWhileLoading(t *testing.T) {
@@ -379,7 +381,7 @@ func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {
 	configs, _ := filepath.Glob(filepath.Join(filepath.Dir(w.root), "*/.starling/peers/*/*/agent.yaml"))
 	os.Remove(configs[0])
 	w.write(configs[0]+"/obstacle", "")
-	w.train("--peers 1", "--more").finish(exitUsage, `no peer was started`)
+	w.train("--peers 1 --resume", "--more").finish(exitUsage, `no peer was started`)
 	os.RemoveAll(configs[0])
 	w.train("--peers 1", "--more").finish(0, `^resumed `)
 }

@@ -115,6 +115,7 @@ var baseRules = map[string]importRule{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "observe/dashboard", "gossip", "settings", "cmd/starling/internal/...", "internal/build",
 			"internal/charset", "internal/disk", "internal/hint", "internal/seed", "internal/spreadsheet",
+			"internal/sequence",
 			"internal/subprocess", "internal/exitcode", "internal/notice",
 		},
 		others: []string{
@@ -145,7 +146,7 @@ var baseRules = map[string]importRule{
 	"cmd/starling/internal/launcher": {
 		may: []string{
 			"cmd/starling/internal/launcher/...", "internal/build", "internal/disk", "internal/hint", "settings",
-			"internal/environ", "internal/subprocess", "node/checkpoint", "node/config", "internal/notice",
+			"internal/environ", "internal/subprocess", "node/checkpoint", "node/config", "internal/notice", "wire",
 		},
 		why: "the launcher is not a member of the run, so it has no node and no mesh",
 	},
@@ -153,7 +154,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"cmd/starling/internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
 			"cmd/starling/internal/address", "internal/build", "internal/seed", "node/checkpoint", "observe",
-			"internal/environ", "internal/exitcode", "internal/notice",
+			"internal/environ", "internal/exitcode", "internal/notice", "consensus/protocol",
 		},
 		others: []string{"github.com/libp2p/go-yamux/v5"},
 		why:    "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
@@ -161,6 +162,16 @@ var baseRules = map[string]importRule{
 	"internal/environ": {
 		may: []string{"python"},
 		why: "starling run and testnets give a script the same environment",
+	},
+	"cmd/starling/internal/launcher/delivery": {
+		may: []string{
+			"cmd/starling/internal/launcher/host", "cmd/starling/internal/launcher/project", "internal/disk", "node/checkpoint",
+		},
+		why: "a delivery knows files, and nothing of runs or connections",
+	},
+	"internal/sequence": {
+		may: []string{"internal/environ"},
+		why: "the gate outlasts the nodes, so it knows none",
 	},
 	"cmd/starling/internal/launcher/project": {
 		may:    []string{"internal/charset", "internal/disk", "node/checkpoint"},

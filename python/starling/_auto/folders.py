@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,26 @@ def restrict(cls: type, methods: str, path_of: Callable[[dict[str, Any]], Any]) 
 
     for name in methods.split():
         around(cls, name, write)
+
+
+def torch(module: Any) -> None:
+    """Patch torch."""
+    _announce_saves(module, "save", "f")
+
+
+def safetensors(module: Any) -> None:
+    """Patch safetensors.torch."""
+    _announce_saves(module, "save_file", "filename")
+
+
+def _announce_saves(module: Any, function: str, parameter: str) -> None:
+    """Tell _startup/_starling_writes.py of the path that a function writes in native code."""
+
+    def save(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        sys.audit("starling.save", by_name(original, args, options).get(parameter))
+        return original(*args, **options)
+
+    around(module, function, save)
 
 
 def tensorboard(module: Any) -> None:

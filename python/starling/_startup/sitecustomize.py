@@ -1,6 +1,6 @@
 """Python imports this module at its start under starling run, which puts this folder first on PYTHONPATH.
 
-It imports nothing of Starling until the process imports a library of PATCHES.
+It imports nothing of the package until the process imports a library of PATCHES.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ _LIGHTNING = ["_frameworks.lightning.auto.attach", "_frameworks.lightning.auto.r
 
 # The functions of the package that get each module after its import.
 PATCHES = {
-    "torch": ["_auto.plain.watch", "_auto.plateau.torch"],
+    "torch": ["_auto.plain.watch", "_auto.plateau.torch", "_auto.folders.torch"],
+    "safetensors.torch": ["_auto.folders.safetensors"],
     "transformers.trainer": ["_frameworks.huggingface.auto.attach", "_frameworks.huggingface.auto.restrict"],
     "lightning.pytorch": _LIGHTNING,
     "pytorch_lightning": _LIGHTNING,
@@ -91,4 +92,6 @@ def run_next() -> None:
 if __name__ == "sitecustomize":
     if os.environ.get("STARLING_SOCKET") and os.environ.get("STARLING_ATTACH"):
         sys.meta_path.insert(0, Finder())
+        if os.environ.get("STARLING_COPY") and os.environ.get("STARLING_RECORDS"):
+            import_module("_starling_writes").watch(os.environ["STARLING_COPY"], os.environ["STARLING_RECORDS"])
     run_next()

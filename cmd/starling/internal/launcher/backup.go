@@ -140,11 +140,11 @@ func (s *startup) restore(ctx context.Context) error {
 		to := s.all[0]
 		s.Say("restoring", "the checkpoint of step %d from %s to %s", from.Saved.Step(), from.Peer.Name, to.Name)
 		saved, err := s.copyCheckpoint(ctx, s.run, from.Peer, *to.Peer)
-		s.run.steps = max(s.run.steps, saved.Steps)
+		s.run.saved = saved
 		return err
 	}
 	isEmpty := !slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase != host.Absent })
-	neverTrained := s.last.Ended && s.last.Final == ""
+	neverTrained := s.last.Stage == Done && s.last.Final == "" || s.last.Stage == Starting && !s.last.startedBefore()
 	if isEmpty && best.status.Saved.Steps == 0 && !neverTrained {
 		return fmt.Errorf("neither these hosts nor this machine has a checkpoint of run %s: name a host that has one, or "+
 			"begin a new run with --fresh", s.run.Name)

@@ -57,16 +57,16 @@ func (r *Run) config(p Peer) string {
 	if r.Shares {
 		train["batches"] = "auto"
 	}
-	if r.Shares && len(r.Peers) >= minSparse && len(r.Peers) <= maxFull {
+	if r.FullGraph {
 		config["topology"] = section{"graph": "full"}
 	}
 	text, _ := json.MarshalIndent(config, "", "  ") //nolint:errchkjson // all values have plain types
 	return "# starling run writes this file at each start.\n" + string(text) + "\n"
 }
 
-// Peers share batches only if all are neighbours. The default graph lacks edges from minSparse peers on, and up to
-// maxFull peers it lacks at most two at each.
-const minSparse, maxFull = 6, 8
+// maxFull is the most peers with which a run begins on the full graph. Peers share batches only if all are neighbours,
+// and up to this number the default graph lacks at most two edges at each.
+const maxFull = 8
 
 // minPeers returns the number of peers that the user's train.min_peers awaits, or 0 if the user has set none.
 func (r *Run) minPeers() (n int) {

@@ -36,7 +36,9 @@ func (s *startup) connect(ctx context.Context) error {
 	}
 	var errs []error
 	for _, m := range s.all {
-		s.run.steps = max(s.run.steps, m.status.Saved.Steps)
+		if m.status.Saved.Compare(s.run.saved) > 0 {
+			s.run.saved = m.status.Saved
+		}
 		switch {
 		case m.err != nil && (m.Endpoint.ID == "" || !running && !finished):
 			errs = append(errs, named(m.Name, m.err))
@@ -47,7 +49,7 @@ func (s *startup) connect(ctx context.Context) error {
 		}
 	}
 	if len(s.idle) < len(s.all) {
-		s.run.steps = 0
+		s.run.saved = host.Saved{}
 	}
 	return errors.Join(errs...)
 }
@@ -70,8 +72,21 @@ func (s *startup) dropDeadAdditions() {
 
 // awaitsFetch reports whether a peer has the result of this command. One that was left out of the last start has not.
 func (s *startup) awaitsFetch(m *member) bool {
-	return s.resumes() && m.status.Phase == host.Finished && !s.last.Ended && !s.last.Stopped &&
-		(s.last.find(*m.Peer) >= 0 || m.moved) && slices.Equal(s.last.Command, s.run.Command)
+	if !s.resumes() || s.last.Stage == Done || !slices.Equal(s.last.Command, s.run.Command) {
+		return false
+	}
+	tookPart := s.last.find(*m.Peer) >= 0 || m.moved
+	isOutdated := m.Starts > 0 && m.status.Starts <= m.Starts
+	if !tookPart || isOutdated {
+		return false
+	}
+	if m.status.Unattached {
+		return !slices.ContainsFunc(s.all, func(other *member) bool { return other.status.Saved.Steps > 0 })
+	}
+	// Without a final record, a stopped peer may have had steps of its own left.
+	wasCutShort := s.last.Stopped && s.last.Stage != Delivering && m.status.Saved.Final == nil &&
+		slices.ContainsFunc(s.all, func(other *member) bool { return other.status.Phase == host.Stopped })
+	return m.status.Phase == host.Finished && !wasCutShort
 }
 
 // byHost groups members by their destinations.

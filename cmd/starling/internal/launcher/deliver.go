@@ -1,12 +1,15 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
+	"maps"
+	"path/filepath"
+	"slices"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/delivery"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/hint"
 )
@@ -14,62 +17,198 @@ import (
 // ErrAfterTraining is wrapped by the error of Deliver if the script has failed after its last step.
 var ErrAfterTraining = errors.New("the script has failed after its training, and was not started again")
 
-// Deliver fetches the model of a run and, if that has finished, the files that the script has written.
-func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View) error {
-	ranked := rank(views)
-	if len(ranked) == 0 || ranked[0].Phase != host.Finished || r.Began.IsZero() {
-		return l.Fetch(ctx, r, views, Wanted{})
+// Deliver is the stage Delivering. It fetches the script's files and the model, and the run is Done once both are here.
+// Of an unfinished run, or of some of its peers, it fetches only the model.
+func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wanted) error {
+	if err := cmp.Or(l.checkOutput(want.Output), l.completeDelivery(ctx)); err != nil {
+		return err
 	}
-	from := ranked[0]
-	var err error
+	sources := succeeded(views)
+	if len(sources) == 0 || len(views) < len(r.Peers) {
+		return l.Fetch(ctx, r, views, want)
+	}
+	from := sources[0]
+	files := func() error { return l.returnFiles(ctx, r, views) }
+	model := func() error { return l.Fetch(ctx, r, views, want) }
+	steps := []func() error{files, model} // the model takes a name that the files have left free
+	var outcome error
 	switch {
-	case from.Peer.Folder != "":
-		l.Say("files", "those of the script are in %s on %s", from.Peer.Folder, from.Peer.Name)
-		err = l.Fetch(ctx, r, views, Wanted{})
-	case r.Output != "": // the user's name for the model takes precedence over the script's files
-		err = errors.Join(l.Fetch(ctx, r, views, Wanted{}), l.returnFiles(ctx, r, from))
-	default: // the model takes a name that they have left free
-		err = errors.Join(l.returnFiles(ctx, r, from), l.Fetch(ctx, r, views, Wanted{}))
+	case from.Saved.Steps == 0:
+		steps = []func() error{files}
+		outcome = noModel(views)
+	case want.Base != "" || r.Began.IsZero():
+		steps = []func() error{model}
+	case cmp.Or(want.Output, r.Output) != "": // the user's name for the model takes precedence over the script's files
+		steps = []func() error{model, files}
 	}
-	if err == nil && r.Ended {
+	if outcome == nil && from.Error != "" {
+		outcome = fmt.Errorf("%w; --resume runs a corrected one without training; the last lines of %s:\n%s",
+			ErrAfterTraining, from.Peer.Name, from.Error)
+	}
+	err := l.beginDelivery(r)
+	for _, step := range steps {
+		err = errors.Join(err, step())
+	}
+	if err != nil || !r.isOver(views) {
+		return errors.Join(err, outcome)
+	}
+	err = l.update(r, func(r *Run) {
+		r.Stage = Done
+		r.Complete = outcome == nil && from.Complete() && !from.AtLimit && l.storedInputs(r).Run != ""
+	})
+	if err == nil {
 		l.freeMemory(ctx, r, views)
 	}
-	if from.Error != "" {
-		return errors.Join(err, fmt.Errorf("%w; the last lines of %s:\n%s", ErrAfterTraining, from.Peer.Name, from.Error))
-	}
-	return err
+	return errors.Join(err, outcome)
 }
 
-func (l *Launcher) returnFiles(ctx context.Context, r *Run, from View) error {
+// isOver reports whether the views show that no peer of the run is running.
+func (r *Run) isOver(views []View) bool {
+	return count(views, host.Running) == 0 && len(views) == len(r.Peers)
+}
+
+// Redeliver fetches the results of a run that is Done if some are missing here.
+func (l *Launcher) Redeliver(ctx context.Context, r *Run) error {
+	isMissing := r.Output != "" && l.stamp(r.Output) == ""
+	for _, stamps := range []map[string]string{r.Produced, r.Written} {
+		for name, stamp := range stamps {
+			isMissing = isMissing || stamp != "" && l.stamp(name) == ""
+		}
+	}
+	if !isMissing {
+		return nil
+	}
+	return l.Deliver(ctx, r, l.Survey(ctx, r, r.Peers), Wanted{})
+}
+
+// returnKey is the peer's key in Run.Returned. Each training counts its own steps.
+func (v View) returnKey() string {
+	if v.Saved.Training == 0 {
+		return v.Peer.Name
+	}
+	return fmt.Sprint(v.Peer.Name, "/", v.Saved.Training)
+}
+
+// returnFiles delivers the files of the best script that has succeeded.
+func (l *Launcher) returnFiles(ctx context.Context, r *Run, views []View) error {
+	if from := succeeded(views)[0].Peer; from.Folder != "" {
+		l.Say("files", "those of the script are in %s on %s", from.Folder, from.Name)
+		return nil
+	}
 	unlock, err := l.lockOutput(ctx, r)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	root, err := os.OpenRoot(l.Root)
+	if err := l.applyJournal(r); err != nil { // of another command, which has ended meanwhile
+		return err
+	}
+	if err := l.commitFiles(ctx, r, views); err != nil {
+		return fmt.Errorf("%w\nthe script's files stay on the hosts, and none here has changed: %s continues",
+			err, hint.Command("run", "fetch"))
+	}
+	return l.applyJournal(r)
+}
+
+// commitFiles downloads the script's files, and commits their journal.
+func (l *Launcher) commitFiles(ctx context.Context, r *Run, views []View) error {
+	finished := succeeded(views)
+	from := finished[0]
+	sources := slices.DeleteFunc(slices.Clone(finished), func(v View) bool {
+		wroteAlone := v.Role.Speaks && !from.Role.Speaks && v.Peer.Folder == ""
+		return v.Peer.Name != from.Peer.Name && !wroteAlone
+	})
+	items, err := l.listResults(ctx, r, sources)
 	if err != nil {
 		return err
 	}
-	defer root.Close()
-	in := &inbox{Launcher: l, run: r, root: root, peer: from.Peer.Name, stamps: l.unchanged(r.Produced)}
-	in.repeats = from.Saved.Steps <= r.Returned[in.peer]
-	err = l.with(ctx, r, from.Peer, func(s *session) error {
-		results, err := s.Results()
-		if err != nil {
-			return err
-		}
-		files := in.choose(results)
-		defer in.createLinks()
-		return s.Send(files, func(d host.Delivery, content io.Reader) error { return in.receive(files, d, content) })
-	})
-	in.report()
+	in := l.storedInputs(r)
+	steps, hasReturned := r.Returned[from.returnKey()]
+	isUntrained := hasReturned && from.Saved.Steps <= steps
+	wasDelivered := r.Stage == Done && len(r.Returned) > 0
+	t, err := delivery.Begin(delivery.Folder{Root: l.Root, Run: r.Name, Links: in.Links}, delivery.Rules{
+		Began: r.Began, Produced: r.Produced, Unseen: in.unseenBy(from.Peer), MaxFile: r.MaxReturn,
+		Exported: r.Written, KeepsExported: r.Output != "", AddsOnly: isUntrained || wasDelivered,
+	}, items)
 	if err != nil {
-		err = fmt.Errorf("%w\nthe script's files stay on the hosts: %s tries again", err, hint.Command("run", "fetch"))
+		return l.unwritable(err)
 	}
-	return errors.Join(err, l.update(r, func(r *Run) {
-		r.Produced = in.stamps
-		if err == nil {
-			r.Returned = map[string]uint64{in.peer: from.Saved.Steps}
+	for _, v := range sources {
+		if err := l.with(ctx, r, v.Peer, func(s *session) error { return t.Download(v.Peer.Name, s.Client) }); err != nil {
+			return l.unwritable(err)
 		}
-	}))
+	}
+	returned := map[string]uint64{}
+	for _, v := range finished {
+		returned[v.returnKey()] = v.Saved.Steps
+	}
+	return t.Commit(returned)
+}
+
+// listResults returns the results of the first source, and what only a later one has written. That is the speaker,
+// which has missed a part of the run.
+func (l *Launcher) listResults(ctx context.Context, r *Run, sources []View) (items []delivery.Item, err error) {
+	known := map[string]bool{}
+	for n, v := range sources {
+		var results []host.Result
+		if err := l.with(ctx, r, v.Peer, func(s *session) (err error) {
+			results, err = s.Results()
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		for _, result := range results {
+			isHere := result.Kind == host.Outside && v.Peer.local() && filepath.IsAbs(result.Path)
+			adds := result.Kind == host.Outside || result.Kind == host.Written && !known[result.Path]
+			if !isHere && (n == 0 || adds) {
+				items = append(items, delivery.Item{Result: result, Peer: v.Peer.Name})
+			}
+		}
+		for _, result := range results {
+			known[result.Path] = true
+		}
+	}
+	return items, nil
+}
+
+// completeDelivery waits for another command's delivery, and completes one that was interrupted after its commit.
+func (l *Launcher) completeDelivery(ctx context.Context) error {
+	r, err := l.Load()
+	if err != nil {
+		return nil //nolint:nilerr // the caller reads the record too
+	}
+	unlock, err := l.lockOutput(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return l.applyJournal(r)
+}
+
+// applyJournal applies, reports and records the pending journal, if any. The caller holds the lock of lockOutput.
+func (l *Launcher) applyJournal(r *Run) error {
+	j, err := delivery.Pending(l.Root)
+	if j == nil {
+		return err
+	}
+	if err := j.Apply(); err != nil {
+		return fmt.Errorf("%w\nthe script's files are in %s, and yours in %s: %s continues", l.unwritable(err),
+			delivery.IncomingDir, j.Backups(), hint.Command("run", "fetch"))
+	}
+	l.reportFiles(j)
+	produced := map[string]string{}
+	maps.Copy(produced, r.Produced)
+	for _, fate := range []delivery.Fate{delivery.Stored, delivery.Replaced, delivery.Deleted} {
+		for _, name := range j.Report.Paths[fate] {
+			produced[name] = l.stamp(name)
+		}
+	}
+	if err := l.update(r, func(r *Run) {
+		r.Produced = produced
+		r.Returned = j.Memo
+		r.noteLeft(j.Report.Left)
+	}); err != nil {
+		return err
+	}
+	return j.Close()
 }

@@ -30,53 +30,6 @@ func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 	return views
 }
 
-// rank orders the peers that have a checkpoint, best first: finished ones, then by how close they came to the run's
-// last step, then by their roles, then by the number of peers with the same model. Of the rest the earliest comes
-// first, because a later one may have trained on alone.
-func rank(views []View) []View {
-	ranked := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Saved.Steps == 0 })
-	slices.SortStableFunc(ranked, func(a, b View) int {
-		switch aDone, bDone := a.Phase == host.Finished, b.Phase == host.Finished; {
-		case aDone && bDone && a.Role != b.Role:
-			return cmp.Or(cmp.Compare(a.StepsLeft, b.StepsLeft), compareRoles(a, b))
-		case aDone && bDone && a.Saved.Hash == b.Saved.Hash:
-			return 0
-		case aDone && bDone:
-			return cmp.Or(cmp.Compare(a.StepsLeft, b.StepsLeft),
-				cmp.Compare(len(sharing(views, b)), len(sharing(views, a))), a.Ended.Compare(b.Ended))
-		case aDone:
-			return -1
-		case bDone:
-			return 1
-		}
-		return b.Saved.Compare(a.Saved)
-	})
-	return ranked
-}
-
-// compareRoles puts the speaker first, unless it has missed the run's last agreement.
-func compareRoles(a, b View) int {
-	switch {
-	case a.Role.Agreed > 0 && b.Role.Agreed > 0 && a.Position != b.Position:
-		return cmp.Compare(b.Position, a.Position)
-	case a.Role.Speaks == b.Role.Speaks:
-		return cmp.Compare(b.Role.Agreed, a.Role.Agreed)
-	case a.Role.Speaks:
-		return -1
-	}
-	return 1
-}
-
-// sharing returns the names of the peers that have the model of v.
-func sharing(views []View, v View) (names []string) {
-	for _, other := range views {
-		if other.Saved.Hash == v.Saved.Hash {
-			names = append(names, other.Peer.Name)
-		}
-	}
-	return names
-}
-
 // Wanted describes an export. Its zero value asks for the run's result.
 type Wanted struct {
 	Output  string // in place of the run's output
@@ -116,7 +69,7 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted)
 		ranked = slices.Insert(ranked, 0, kept)
 	}
 	if len(ranked) == 0 {
-		return l.noModel(r, views)
+		return noModel(views)
 	}
 	unlock, err := l.lockOutput(ctx, r)
 	if err != nil {
@@ -132,17 +85,11 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted)
 		if errs = append(errs, err); err == nil {
 			l.reportModel(r, views, v, written, model.Report)
 			return l.update(r, func(r *Run) {
-				if v.Phase == host.Finished && count(views, host.Running) == 0 && len(views) == len(r.Peers) {
-					r.Ended, r.Final = true, cmp.Or(r.Final, v.Saved.Hash)
+				if v.Phase == host.Finished && r.isOver(views) {
+					r.Final = cmp.Or(r.Final, v.Saved.Hash)
 				}
 				if !want.OnePeer {
 					r.WrittenStep = max(r.WrittenStep, v.Saved.Step())
-				}
-				if r.Written == nil {
-					r.Written = map[string]string{}
-				}
-				for _, name := range modelFiles(written, model) {
-					r.Written[name] = l.stamp(name)
 				}
 			})
 		}
@@ -159,7 +106,7 @@ func (l *Launcher) export(
 	exportAt := func(s *session) error {
 		return s.Export(host.Format{Kind: kind, Average: want.Average}, func(d host.Delivery, content io.Reader) error {
 			written, model = l.outputName(r, from, want, d), d
-			return l.storeModel(written, d, content)
+			return l.unwritable(l.storeModel(r, written, d, content))
 		})
 	}
 	if kept := l.backupView(ctx, r).Saved; kept.Hash != from.Saved.Hash || kept.Steps != from.Saved.Steps {
@@ -185,17 +132,19 @@ func hostLacksRoom(err error) bool {
 	return err != nil && !disk.Full(err) && lacksRoom.MatchString(err.Error())
 }
 
-func (l *Launcher) noModel(r *Run, views []View) error {
+func noModel(views []View) error {
 	var errs []error
 	for _, v := range views {
 		errs = append(errs, v.Err)
 	}
+	if slices.ContainsFunc(views, func(v View) bool { return v.Unattached }) {
+		return failure(views)
+	}
 	if count(views, host.Finished) == 0 {
 		return errors.Join(append(errs, errors.New("no peer that answers has saved a checkpoint yet"))...)
 	}
-	return errors.Join(errors.New("the script has ended without a training step, so there is no model: "+
-		hint.Command("run", "logs")+" prints its output"),
-		l.update(r, func(r *Run) { r.Ended = true }))
+	return errors.New("the script has ended without a training step, so there is no model: " +
+		hint.Command("run", "logs") + " prints its output")
 }
 
 func (l *Launcher) reportModel(r *Run, views []View, from View, written, report string) {
@@ -220,7 +169,7 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 			l.Say("warning", "%s", text)
 		}
 	}
-	if r.steps > 0 && !slices.ContainsFunc(views, func(v View) bool { return v.Saved.Steps > r.steps }) {
+	if r.saved.Steps > 0 && !slices.ContainsFunc(views, func(v View) bool { return v.Saved.Compare(r.saved) > 0 }) {
 		l.Say("note", "the run had finished before, and has trained nothing more: --fresh begins a new one")
 	}
 }
@@ -243,7 +192,7 @@ func caveat(v, from View, peers int) string {
 			"prints the error", name, hint.Command("run", "logs", name))
 	case v.Saved.Hash == from.Saved.Hash && v.Complete() == from.Complete():
 		return ""
-	case from.Role.Speaks && from.Role.Agreed == peers: // each script has changed the agreed model, as to its best one
+	case from.Role.Agreed == peers: // each script has changed the agreed model, as to its best one
 		return ""
 	case !v.Complete():
 		return fmt.Sprintf("%s has ended with %d of the run's steps left, so its data count only until then: %s prints "+

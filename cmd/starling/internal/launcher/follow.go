@@ -38,6 +38,7 @@ type View struct {
 	total     uint64          // the step at which its run ends, as last reported; 0: unknown
 	loadTime  time.Duration   // for which the launcher has seen it load
 	summary   []notice.Notice // what its agent has said of the run at its end
+	refusal   string          // why its agent has refused another peer of the run, or was refused
 	wasEnding bool            // that was its activity when its agent last answered
 }
 
@@ -46,7 +47,8 @@ func (v *View) record(status host.Status, asked time.Time) {
 	if v.Activity() == loading {
 		v.loadTime += asked.Sub(v.asked)
 	}
-	sameAgent := status.Phase == host.Running && status.Starts == v.Starts
+	sameAgent := status.Phase == host.Running && status.Starts == v.Starts &&
+		status.Attendance.Training == v.Attendance.Training
 	v.Answered = status.State != nil || v.Answered && sameAgent
 	if status.State != nil && status.State.Progress != nil {
 		v.total = cmp.Or(status.State.Progress.Total, v.total)
@@ -81,9 +83,9 @@ type follower struct {
 	exported bool // it has tried to write the model before the last peer has ended
 }
 
-// Follow watches a run until it has no peer left to wait for, and returns the peers' last states. It calls show a few
-// times a second. It starts a peer again that it finds interrupted when it reaches its host. If ctx ends, the run
-// continues.
+// Follow is the stage Following. It watches a run until it has no peer left to wait for, and returns the peers' last
+// states. It calls show a few times a second. It starts a peer again that it finds interrupted when it reaches its
+// host. If ctx ends, the run continues.
 func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]View, error) {
 	f := &follower{Launcher: l, run: r}
 	f.waiting.minPeers = r.minPeers()
@@ -110,10 +112,14 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 		case !trained && failedAtStart(views):
 			cancel()
 			watchers.Wait()
-			return views, errors.Join(failure(views), l.Stop(ctx, r))
+			return views, f.abandon(ctx, r, views)
+		case mutualRefusal(views) != nil:
+			cancel()
+			watchers.Wait()
+			return views, errors.Join(mutualRefusal(views), l.Stop(ctx, r))
 		default:
 			f.waiting.update(views, stopped)
-			if f.waiting.over() && f.waiting.stage != beginning {
+			if f.waiting.over() && f.waiting.holdup != beginning {
 				cancel()
 				watchers.Wait()
 				return views, f.conclude(ctx, r, views, stopped)
@@ -187,8 +193,39 @@ func failedAtStart(views []View) bool {
 	return count(views, host.Failed) > 0 && len(doing(views, unreachable, silent)) == 0
 }
 
+// abandon stops a run that has failed at its start. It returns nil if a script has files to deliver.
+func (f *follower) abandon(ctx context.Context, r *Run, views []View) error {
+	err := f.Stop(ctx, r)
+	if slices.ContainsFunc(views, func(v View) bool { return v.Unattached }) {
+		copy(views, f.Survey(ctx, r, r.Peers))
+		return err
+	}
+	return errors.Join(failure(views), f.adviseOnUnseen(r, views), err)
+}
+
+// mutualRefusal returns an error if the run cannot begin because its peers refuse each other.
+func mutualRefusal(views []View) error {
+	waiting := doing(views, ready)
+	at := slices.IndexFunc(waiting, func(v View) bool { return v.refusal != "" && !v.hasNeighbour() })
+	if at < 0 || len(waiting) < len(views) {
+		return nil
+	}
+	return fmt.Errorf("%w, because they refuse each other\n%s: %s", ErrFailed, waiting[at].Peer.Name, waiting[at].refusal)
+}
+
+// releaseLate lets a ready peer train alone if the others have gone on to the command's next training.
+func (f *follower) releaseLate(ctx context.Context, r *Run, views []View) {
+	for _, v := range doing(views, ready) {
+		isAhead := func(other View) bool { return other.Attendance.Training > v.Attendance.Training }
+		if v.MinPeers != 1 && slices.ContainsFunc(views, isAhead) {
+			_ = f.with(ctx, r, v.Peer, func(s *session) error { return s.SetMinPeers(1) }) // the next poll tries again
+		}
+	}
+}
+
 // attend says for whom the launcher waits, and does what need not wait for them any longer.
 func (f *follower) attend(ctx context.Context, r *Run, views []View) {
+	f.releaseLate(ctx, r, views)
 	for _, w := range f.waiting.news() {
 		switch {
 		case len(doing(views, unreachable)) == len(views):
@@ -234,19 +271,20 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 	interrupted := doing(views, Activity(host.Interrupted))
 	switch {
 	case count(views, host.Finished) > 0:
+		if err := f.beginDelivery(r); err != nil {
+			return err
+		}
 		f.stopRemaining(ctx, r, views)
 		if ranked := rank(views); len(ranked) > 0 {
-			for _, line := range ranked[0].summary {
-				f.Say(line.Label, "%s", line.Text)
-			}
+			f.summarise(ranked[0])
 		}
 		f.repeatTroubles()
 		return ctx.Err()
 	case stopped:
-	case f.waiting.stage == lacking:
+	case f.waiting.holdup == lacking:
 		return f.leaveRunning(fmt.Sprintf("the run has waited %s for the %d peers of train.min_peers", longLimit,
 			f.waiting.minPeers), "start the missing peers, or stop the run and lower train.min_peers")
-	case f.waiting.stage == hanging:
+	case f.waiting.holdup == hanging:
 		return f.leaveRunning(fmt.Sprintf("the launcher has seen no step for %s", longLimit),
 			"if the script hangs, stop the run and set worker.timeout")
 	case count(views, host.Failed) > 0:
@@ -256,6 +294,17 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		return fmt.Errorf("%w: %s was interrupted, and no other peer runs", ErrStopped, interrupted[0].Peer.Name)
 	}
 	return ErrStopped
+}
+
+// summarise prints what a peer's agent has said of the run.
+func (f *follower) summarise(v View) {
+	for _, line := range v.summary {
+		f.Say(line.Label, "%s", line.Text)
+	}
+	if v.absence() != sawAll {
+		f.Say("note", "no script has run from the first step to the last, so the summary and the files are those of %s, "+
+			"which has restarted or joined late", v.Peer.Name)
+	}
 }
 
 // leaveRunning returns the error of a launcher that gives up waiting. It stops no peer, because a script may be

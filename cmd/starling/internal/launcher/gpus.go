@@ -57,7 +57,7 @@ func distinctName(p Peer, earlier []Peer) string {
 // freeGPUs returns the number of peers for a host. A host without GPUs gets one.
 func (s *startup) freeGPUs(ctx context.Context, r *Run, p Peer) (count int, err error) {
 	var own []string // those that the last run may still hold
-	if s.last != nil && !s.last.Ended && !s.last.Stopped && !p.Added {
+	if s.last != nil && s.last.Stage != Done && !s.last.Stopped && !p.Added {
 		for _, earlier := range s.last.Peers {
 			if earlier.isBeside(p) && earlier.PerGPU {
 				return earlier.Count, nil

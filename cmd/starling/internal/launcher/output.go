@@ -3,15 +3,21 @@ package launcher
 // This file names and writes the files that the launcher fetches.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/delivery"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // outputKind returns the host.Format.Kind that the name of an output implies.
@@ -41,7 +47,7 @@ func (l *Launcher) checkOutput(output string) error {
 	} else if err == nil && info.IsDir() {
 		dir = name
 	}
-	trial, err := os.MkdirTemp(dir, StateDir)
+	trial, err := os.MkdirTemp(dir, project.Draft)
 	if err != nil {
 		return fmt.Errorf("--output %s: %s cannot be written (%w): choose another folder", output, dir, errors.Unwrap(err))
 	}
@@ -56,13 +62,7 @@ func (l *Launcher) resolve(name string) string {
 }
 
 // stamp returns a text that changes when a file does, or "" if there is no such file.
-func (l *Launcher) stamp(name string) string {
-	info, err := os.Lstat(l.resolve(name))
-	if err != nil {
-		return ""
-	}
-	return fmt.Sprint(info.Size(), info.ModTime().UnixNano(), info.Mode().Type())
-}
+func (l *Launcher) stamp(name string) string { return delivery.Stamp(l.resolve(name)) }
 
 // owns reports whether a run has exported a file, and nobody has changed it since.
 func (l *Launcher) owns(r *Run, name string) bool {
@@ -125,7 +125,12 @@ func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err e
 			return nil, ctx.Err()
 		}
 	}
-	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
+	stored, err := l.Load()
+	if err == nil && stored.Name != r.Name {
+		unlock()
+		return nil, fmt.Errorf("%w, and run %s has replaced it", ErrStopped, stored.Name)
+	}
+	if err == nil {
 		r.Written, r.Final, r.Peers = stored.Written, stored.Final, stored.Peers
 		r.Produced = stored.Produced
 		r.Returned = stored.Returned
@@ -134,30 +139,81 @@ func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err e
 	return unlock, nil
 }
 
-func (l *Launcher) storeModel(output string, d host.Delivery, content io.Reader) error {
-	if d.Kind != "/" && len(d.Files) == 1 && (d.Kind == ".npz" || d.Kind == ".safetensors") {
-		return host.StoreFile(l.resolve(output), d.Files[0].Size, content)
+// storeModel downloads all files of a model before it replaces any.
+func (l *Launcher) storeModel(r *Run, output string, d host.Delivery, content io.Reader) error {
+	dir, err := l.modelFolder(output, d)
+	if err != nil {
+		return err
 	}
-	if d.Kind != "/" {
-		return fmt.Errorf("the host has sent %d files of kind %q", len(d.Files), d.Kind)
+	drafts := filepath.Join(dir, project.Draft)
+	defer os.RemoveAll(drafts)
+	if err := cmp.Or(os.RemoveAll(drafts), d.Store(drafts, content)); err != nil {
+		return err
+	}
+	names, stamps := modelFiles(output, d), map[string]string{}
+	maps.Copy(stamps, r.Written)
+	for i, name := range names {
+		stamps[name] = l.stamp(filepath.Join(drafts, d.Files[i].Path))
+		if l.stamp(name) == "" || l.owns(r, name) {
+			continue
+		}
+		kept, err := delivery.Folder{Root: l.Root, Run: r.Name}.Keep(l.resolve(name))
+		if err != nil {
+			return fmt.Errorf("keep a copy of %s: %w", name, err)
+		}
+		l.Say("note", "the earlier %s is in %s", name, kept)
+	}
+	// The record comes first, so that a repeated command knows the files. A model for another disk does not depend on it.
+	recordErr := l.update(r, func(r *Run) { r.Written = stamps })
+	for i, name := range names {
+		from, to := filepath.Join(drafts, d.Files[i].Path), l.resolve(name)
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(to), 0o755), os.Rename(from, to)); err != nil {
+			return err
+		}
+	}
+	return recordErr
+}
+
+// modelFolder checks the files of a model, and returns the nearest folder of its output that exists.
+func (l *Launcher) modelFolder(output string, d host.Delivery) (string, error) {
+	target := l.resolve(output)
+	if len(d.Files) == 1 && (d.Kind == ".npz" || d.Kind == ".safetensors") {
+		return filepath.Dir(target), nil
 	}
 	var names []string
 	for _, f := range d.Files {
 		names = append(names, f.Path)
 	}
-	if err := l.CheckOutput(l.resolve(output), names); err != nil {
-		return err
+	if d.Kind != "/" || slices.ContainsFunc(names, project.IsReserved) {
+		return "", fmt.Errorf("the host has sent a model of kind %q with the files %q", d.Kind, abridge(names))
 	}
-	return d.Store(l.resolve(output), content)
+	if !disk.Exists(target) {
+		return filepath.Dir(target), nil
+	}
+	return target, l.CheckOutput(target, names)
 }
 
 // Collect copies a file or folder that a peer's script has written into the launcher's folder, and returns its path.
-func (l *Launcher) Collect(ctx context.Context, r *Run, views []View, path string) (string, error) {
+func (l *Launcher) Collect(ctx context.Context, r *Run, views []View, name string) (string, error) {
 	from := append(rank(views), views...)[0].Peer
-	dir := filepath.Join(StateDir, "files", from.Name)
-	return filepath.Join(dir, path), l.with(ctx, r, from, func(s *session) error {
-		return s.Collect(path, func(d host.Delivery, content io.Reader) error {
-			return d.Store(l.resolve(dir), content)
+	name = filepath.Clean(name)
+	dir := filepath.Join(delivery.AsideDir, from.Name)
+	target := filepath.Join(dir, name)
+	if !filepath.IsLocal(name) {
+		target = filepath.Join(dir, "outside", filepath.Join("/", name))
+		dir = filepath.Dir(target)
+	}
+	if err := l.with(ctx, r, from, func(s *session) error {
+		return s.Collect(name, func(d host.Delivery, content io.Reader) error {
+			return l.unwritable(d.Store(l.resolve(dir), content))
+		})
+	}); err != nil || len(r.Left) == 0 {
+		return target, err
+	}
+	return target, l.update(r, func(r *Run) {
+		r.Left = slices.DeleteFunc(r.Left, func(left leftover) bool {
+			isCovered := name == "." && filepath.IsLocal(left.Path) || strings.HasPrefix(left.Path+"/", name+"/")
+			return left.Run == r.Name && left.Peer == from.Name && isCovered
 		})
 	})
 }

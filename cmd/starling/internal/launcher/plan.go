@@ -3,6 +3,7 @@ package launcher
 import (
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -20,39 +21,95 @@ const (
 	Fresh                // begin a new run
 )
 
-// plan returns the record of the run to start: the last one with new settings, or a new one. last may be nil.
-func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, error) {
-	key := make([]byte, 32)
-	_, _ = rand.Read(key) // it cannot fail
-	r := &Run{V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key)}
-	r.Settings, r.Peers, r.Compress = settings, slices.Clone(settings.Peers), true
-	r.Shares = true
-	r.Began = time.Now()
-	if last == nil {
+// plan returns the record of the run to start: the last one with new settings, or a new one. last may be nil, and
+// changed lists its inputs that have changed. If the last run has done all that the settings ask, the result has the
+// stage Done.
+func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []string) (*Run, error) {
+	r := l.newRun(settings)
+	l.inherit(r, l.next())
+	l.inherit(r, last)
+	if last == nil || intent == Fresh {
 		return r, r.checkSettings()
 	}
-	r.Project = last.Project
-	r.Produced = l.unchanged(last.Produced, last.Written)
 	missing := slices.DeleteFunc(slices.Clone(last.Peers), func(p Peer) bool { return r.find(p) >= 0 })
 	samePeers := len(last.Peers) == len(r.Peers)+len(missing) &&
 		!slices.ContainsFunc(missing, func(p Peer) bool { return !p.Added })
 	sameCommand := slices.Equal(last.Command, r.Command)
 	const fresh = "--fresh begins a new run"
 	switch {
-	case intent == Fresh, intent == Auto && last.Ended && (!samePeers || !sameCommand):
+	case intent == Resume:
+	case last.Stage == Done && (!samePeers || !sameCommand || last.Final == ""):
 		return r, r.checkSettings()
-	case intent == Auto && len(missing) == len(last.Peers):
+	case last.Stage == Done && len(changed) > 0:
+		l.Say("changed", "%s, so a new run begins; --resume would continue run %s", abridge(changed), last.Name)
+		return r, r.checkSettings()
+	case last.Complete && slices.Equal(last.Set, r.Set):
+		last.Output = settings.Output
+		last.MaxReturn = settings.MaxReturn
+		return last, nil
+	case last.Stage == Delivering && !sameCommand:
+		return nil, fmt.Errorf("run %s has finished, but not all its results are here: %s delivers them; %s",
+			last.Name, hint.Command("run", "fetch"), fresh)
+	case len(missing) == len(last.Peers):
 		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: --resume moves it to these; %s",
 			last.Name, last.Peers[0].Name, fresh)
-	case intent == Auto && !sameCommand:
+	case !sameCommand:
 		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+
 			"one; %s", last.Name, strings.TrimPrefix(hint.WithScript("", last.Command), " -- "), fresh)
 	}
-	r.Name, r.Key, r.Written, r.Compress = last.Name, last.Key, last.Written, last.Compress
-	r.Shares = last.Shares
+	r.resume(last)
+	if samePeers {
+		r.Peers = append(r.Peers, missing...)
+	}
+	return r, r.checkSettings()
+}
+
+func (l *Launcher) newRun(settings Settings) *Run {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // it cannot fail
+	settings.Peers = slices.Clone(settings.Peers)
+	return &Run{
+		V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key),
+		Settings: settings, Stage: Connecting, Began: time.Now(),
+		Compress: true, Shares: true, CopiesIgnored: true, FullGraph: len(settings.Peers) <= maxFull,
+	}
+}
+
+// inherit gives r what belongs to the project from an earlier record, which may be nil.
+func (l *Launcher) inherit(r, earlier *Run) {
+	if earlier == nil {
+		return
+	}
+	r.Project = earlier.Project
+	r.Produced = l.unchanged(earlier.Produced, earlier.Written)
+	r.Left = earlier.Left
+	r.Former = distinct(slices.Concat(r.Former, earlier.Peers, earlier.Former))
+}
+
+// distinct returns the first peer for each folder.
+func distinct(peers []Peer) []Peer {
+	var all Run
+	for _, p := range peers {
+		if all.find(p) < 0 {
+			all.Peers = append(all.Peers, p)
+		}
+	}
+	return all.Peers
+}
+
+// resume makes a new record continue the last run.
+func (r *Run) resume(last *Run) {
+	r.Name = last.Name
+	r.Key = last.Key
 	r.Began = last.Began
+	r.Compress = last.Compress
+	r.Shares = last.Shares
+	r.FullGraph = last.FullGraph
+	r.CopiesIgnored = last.CopiesIgnored
+	r.Written = last.Written
 	r.WrittenStep = last.WrittenStep
 	r.Returned = last.Returned
+	maps.Copy(r.Produced, last.Produced) // also those that the user has edited since
 	for i, p := range r.Peers {
 		if at := last.find(p); at >= 0 {
 			r.Peers[i] = last.Peers[at]
@@ -61,8 +118,4 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 			r.Peers[i].Added = p.Added
 		}
 	}
-	if samePeers {
-		r.Peers = append(r.Peers, missing...)
-	}
-	return r, r.checkSettings()
 }

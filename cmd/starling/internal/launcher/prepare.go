@@ -4,15 +4,11 @@ package launcher
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -31,7 +27,10 @@ func (s *startup) check(context.Context) error {
 	if len(s.idle) == 0 {
 		return nil
 	}
-	s.describeProject()
+	// From here on the hosts have the user's files, so a record must name their folders.
+	if err := s.save(s.run); err != nil {
+		return err
+	}
 	reports := make([]host.Report, len(s.idle))
 	err := each(byHost(s.idle), func(group []*member) error {
 		for _, m := range group { // in turn, so that the first one's upload and packages serve the others
@@ -72,33 +71,6 @@ func (s *startup) having(note string, reports []host.Report) (names []string) {
 	return names
 }
 
-// serviceVariable matches the variables with which users log in to hubs and loggers, or choose a project there.
-var serviceVariable = regexp.MustCompile(`^(HF_TOKEN|WANDB_(API_KEY|PROJECT|ENTITY)|MLFLOW_(TRACKING|EXPERIMENT)_\w+)$`)
-
-func (s *startup) describeProject() {
-	if s.files != nil {
-		text := fmt.Sprintf("%d files, %s", s.files.Count(), checkpoint.Size(s.files.Bytes))
-		if s.files.Count() == 1 {
-			text = strings.Replace(text, "files", "file", 1)
-		}
-		if ignored := s.files.Ignored; len(ignored) > 0 {
-			text += "; ignore files leave out " + abridge(ignored)
-		}
-		s.Say("project", "%s", text)
-	}
-	var flags []string
-	for _, pair := range os.Environ() {
-		name, _, _ := strings.Cut(pair, "=")
-		if serviceVariable.MatchString(name) && !environ.List(s.run.Env).Has(name) {
-			flags = append(flags, "--env "+name)
-		}
-	}
-	if len(flags) > 0 && s.run.hasRemote() {
-		s.Say("note", "the hosts do not get this shell's variables; if the script needs them, add %s",
-			strings.Join(flags, " "))
-	}
-}
-
 const (
 	// noticeableCopy is the size from which a copy may take long enough that the user wonders which host is slow.
 	noticeableCopy = 10e6
@@ -109,7 +81,7 @@ const (
 // provide gives a peer the project and its packages.
 func (s *startup) provide(m *member) error {
 	if m.Folder == "" {
-		sent, err := m.Copy(s.Root, s.files.Files)
+		sent, err := m.Copy(s.Root, s.layoutOf(m).files)
 		if err != nil {
 			return err
 		}

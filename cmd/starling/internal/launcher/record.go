@@ -1,5 +1,4 @@
-// Package launcher starts a private run on several hosts, follows it and fetches its model. Start at Launcher.Start
-// and Launcher.Follow.
+// Package launcher starts a private run on several hosts, follows it and fetches its model. Start at Stage.
 //
 // The launcher is not a member of the run, and no peer depends on it. It keeps a record of the run in the project
 // folder, from which any later command finds the hosts. Package host does the work on each of them.
@@ -19,19 +18,21 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // StateDir is the launcher's folder in a project, and the default folder in the home directory of a host.
-const StateDir = ".starling"
+const StateDir = project.StateDir
 
-// recordVersion is the version of the record's format.
-const recordVersion = 1
+// recordVersion is the version of the record's format. Version 1 has no Stage.
+const recordVersion = 2
 
 // A Launcher manages the run of one project folder.
 type Launcher struct {
@@ -74,13 +75,16 @@ type Run struct {
 	Key     string `json:"key"`
 	Root    string `json:"root"` // the project folder in which the record was last written
 	Settings
+	Stage Stage `json:"stage"`
 
-	Compress bool   `json:"compress,omitempty"` // train.compress, which stays as the run began
-	Shares   bool   `json:"shares,omitempty"`   // it began with train.batches: auto
-	Loopback bool   `json:"loopback,omitempty"` // all peers are on the launcher's machine
-	Stopped  bool   `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
-	Ended    bool   `json:"ended,omitempty"`    // its model was fetched, or it ended without training
-	Final    string `json:"final,omitempty"`    // the hash of that model
+	FullGraph     bool   `json:"full_graph,omitempty"`     // topology.graph, which stays as the run began
+	CopiesIgnored bool   `json:"copies_ignored,omitempty"` // the peers on this machine get the ignored files too
+	Compress      bool   `json:"compress,omitempty"`       // train.compress, which stays as the run began
+	Shares        bool   `json:"shares,omitempty"`         // it began with train.batches: auto
+	Loopback      bool   `json:"loopback,omitempty"`       // all peers are on the launcher's machine
+	Stopped       bool   `json:"stopped,omitempty"`        // the user has stopped it, so no peer may return
+	Complete      bool   `json:"complete,omitempty"`       // it is done, and its script has succeeded with no steps left
+	Final         string `json:"final,omitempty"`          // the hash of the delivered model
 
 	// Written has the stamp of each file that the run has exported. The run may replace a file that still has it.
 	Written map[string]string `json:"exported,omitempty"`
@@ -91,11 +95,16 @@ type Run struct {
 	// Began is zero for a run of a release whose peers have no speaker, and whose files do not come back.
 	Began time.Time `json:"began,omitzero"`
 	// Produced has the stamps of the files that have come back from the project's runs, and of earlier runs' exports.
+	// A file that this run has deleted has an empty one.
 	Produced map[string]string `json:"produced,omitempty"`
-	// Returned has the steps that a peer had saved when its files came back.
+	// Returned has the steps that a peer had saved when its files came back, by View.returnKey.
 	Returned map[string]uint64 `json:"returned,omitempty"`
+	// Left lists the results of the project's runs that only a peer's folder has.
+	Left []leftover `json:"left,omitempty"`
+	// Former lists the peers of earlier starts, which may have a folder of the project.
+	Former []Peer `json:"former,omitempty"`
 
-	steps uint64 // the most that a peer had saved when this process started the run
+	saved host.Saved // the most that a peer had saved when this process started the run
 }
 
 // A Peer is one agent of a run.
@@ -110,6 +119,8 @@ type Peer struct {
 	Tunnels  []Tunnel      `json:"tunnels,omitempty"` // that it dials
 	GPU      string        `json:"gpu,omitempty"`     // the only one that it sees
 	Volume   string        `json:"volume,omitempty"`  // replaces the default of Dir on a host whose home does not last
+	// Starts is its Status.Starts before the launcher last started it. A status with no more is from an earlier start.
+	Starts int `json:"starts,omitempty"`
 }
 
 // place returns where a peer lives. Its folder has its name, so hosts may share a file system.
@@ -120,7 +131,7 @@ func (r *Run) place(p Peer) host.Place {
 	}
 	place := host.Place{Dir: path.Join(parent, p.Name), Run: r.Name, Folder: p.Folder, Venv: p.Venv, Login: !p.local()}
 	if r.installs(p) && p.Venv == "" {
-		place.Venv = path.Join(parent, ".venv")
+		place.Venv = path.Join(parent, host.VenvDir)
 	}
 	if first := slices.IndexFunc(r.Peers, p.isBeside); first >= 0 && r.Peers[first].Name != p.Name {
 		place.Sibling = path.Join(parent, r.Peers[first].Name)
@@ -177,7 +188,7 @@ func (l *Launcher) Load() (*Run, error) {
 }
 
 func (l *Launcher) read() (*Run, error) {
-	name := l.path("run.json")
+	name := l.path(recordFile)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: change to the project folder, or see %s", ErrNoRun, hint.Command("run", "--help"))
@@ -193,14 +204,37 @@ func (l *Launcher) read() (*Run, error) {
 		return nil, fmt.Errorf("%s is damaged (%w): restore it, or delete it to start a new run", name,
 			cmp.Or(err, r.check()))
 	}
+	if r.V < recordVersion {
+		return r, r.upgrade(text)
+	}
 	return r, nil
+}
+
+// upgrade completes a record of version 1.
+func (r *Run) upgrade(text []byte) error {
+	var old struct {
+		Ended bool `json:"ended"`
+	}
+	err := json.Unmarshal(text, &old)
+	r.V = recordVersion
+	r.Stage = Following
+	if old.Ended {
+		r.Stage = Done
+	}
+	const minSparse = 6 // the default graph of fewer peers has all edges
+	r.FullGraph = r.Shares && len(r.Peers) >= minSparse && len(r.Peers) <= maxFull
+	return err
 }
 
 func (r *Run) check() error {
 	if len(r.Peers) == 0 || len(r.Command) == 0 {
 		return errors.New("it has no peers or no command")
 	}
-	for _, name := range append(names(r.Peers), r.Project, r.Name) {
+	return r.checkNames()
+}
+
+func (r *Run) checkNames() error {
+	for _, name := range append(names(slices.Concat(r.Peers, r.Former)), r.Project, r.Name) {
 		if name != plainName(name) {
 			return fmt.Errorf("%q is not a name", name)
 		}
@@ -215,16 +249,24 @@ func (l *Launcher) save(r *Run) error {
 	if err != nil {
 		return err
 	}
-	return host.WritePrivate(l.path("run.json"), append(text, '\n'))
+	return l.unwritable(host.WritePrivate(l.path(r.Stage.file()), append(text, '\n')))
+}
+
+// unwritable adds the next step to the error of a write on this machine. err may be nil.
+func (l *Launcher) unwritable(err error) error {
+	switch {
+	case disk.Full(err):
+		return fmt.Errorf("a disk of this machine is full (%w): free some space, and repeat the command", err)
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+		return fmt.Errorf("a folder of %s cannot be written (%w): make it writable, and repeat the command", l.Root, err)
+	}
+	return err
 }
 
 // lock excludes other commands that change the record.
 func (l *Launcher) lock() (unlock func(), err error) {
-	if err := os.MkdirAll(l.path("logs"), 0o700); err != nil {
-		return nil, err
-	}
-	if err := disk.HideFromGit(l.path()); err != nil {
-		return nil, err
+	if err := cmp.Or(os.MkdirAll(l.path("logs"), 0o700), disk.HideFromGit(l.path())); err != nil {
+		return nil, l.unwritable(err)
 	}
 	unlock, ok := l.tryLock("lock", lockPatience)
 	if !ok {

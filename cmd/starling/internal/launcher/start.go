@@ -12,48 +12,67 @@ import (
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
-	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 )
 
 // lockPatience is how long a command waits for another one to release the record.
 const lockPatience = 5 * time.Second
 
-// Start starts the peers that are not running, after it has checked all hosts. If it fails, it has started none.
+// Start takes a run through the stages Connecting and Starting: it checks all hosts, and then starts the peers that
+// have work left. If it fails, it has started none. It reaches no host if it returns a run that is Done.
 func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) (*Run, error) {
+	if err := l.completeDelivery(ctx); err != nil {
+		return nil, err
+	}
 	unlock, err := l.lock()
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	last, err := l.Load()
-	first := errors.Is(err, ErrNoRun) && intent != Resume || errors.Is(err, errCopied) && intent == Fresh
-	if err != nil && !first {
-		return nil, err
-	}
-	s := &startup{Launcher: l, last: last}
-	if s.agents, err = l.findAgents(ctx, settings.Agents); err != nil {
-		return nil, err
-	}
-	settings = localise(ctx, settings)
-	if settings.Peers, err = s.countGPUs(ctx, settings); err != nil {
+	s := &startup{Launcher: l}
+	defer s.close()
+	if err := s.choose(ctx, settings, intent); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
-	if s.run, err = l.plan(last, settings, intent); err != nil {
-		return nil, err
+	if s.run.Stage == Done {
+		l.Say("done", "run %s has finished, and no file of the project has changed since: --fresh trains it again",
+			s.run.Name)
+		return s.run, nil
 	}
-	defer s.close()
 	for _, step := range []func(context.Context) error{
-		s.selectFiles, s.connect, s.retire, s.check, s.restore, s.link, s.start,
+		s.planCopies, s.connect, s.retire, s.check, s.restore, s.link, s.start,
 	} {
 		if err := step(ctx); err != nil {
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
-			return nil, err
+			return nil, cmp.Or(ctx.Err(), err)
 		}
 	}
 	return s.run, nil
+}
+
+// choose decides whether the start continues the folder's last run.
+func (s *startup) choose(ctx context.Context, settings Settings, intent Intent) (err error) {
+	s.last, err = s.Load()
+	first := errors.Is(err, ErrNoRun) && intent != Resume || errors.Is(err, errCopied) && intent == Fresh
+	if err != nil && !first {
+		return err
+	}
+	if err := s.checkOutput(settings.Output); err != nil {
+		return err
+	}
+	if s.agents, err = s.findAgents(ctx, settings.Agents); err != nil {
+		return err
+	}
+	settings = localise(ctx, settings)
+	if settings.Peers, err = s.countGPUs(ctx, settings); err != nil {
+		return err
+	}
+	if s.last != nil && intent == Auto {
+		if s.changed, err = s.changedInputs(ctx, s.last, settings); err != nil {
+			return err
+		}
+	}
+	s.run, err = s.plan(s.last, settings, intent, s.changed)
+	return err
 }
 
 // A startup holds the state of Start.
@@ -63,9 +82,13 @@ type startup struct {
 	agents    agents
 	renamed   []string // the peers of the last run whose folders others have adopted
 	retired   []View   // the other peers that the run has had
-	files     *project.List
 	all       []*member
 	idle      []*member // those to start
+
+	files           *project.List // nil if no peer gets a copy
+	here, elsewhere layout        // of the copies on this machine and on other hosts
+	inputs          *inputs
+	changed         []string // the inputs that differ from those of the last run
 }
 
 // A member is a peer during a startup.
@@ -93,38 +116,15 @@ func (s *startup) eachIdle(f func(*member) error) error {
 	return each(s.idle, func(m *member) error { return named(m.Name, m.cause(f(m))) })
 }
 
-func (s *startup) selectFiles(ctx context.Context) (err error) {
-	if err := s.checkOutput(s.run.Output); err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" }) {
-		return nil
-	}
-	leaves := slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" && !p.local() })
-	if home, _ := os.UserHomeDir(); leaves && disk.Same(home, s.Root) { // no file has an empty name
-		return fmt.Errorf("%s is your home directory, whose private files would go to the hosts: move the script to a "+
-			"folder of its own, and run the command there", s.Root)
-	}
-	s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, s.relative(s.run.Written))
-	produced := s.relative(s.run.Written, s.run.Produced)
-	if err != nil && len(produced) > 0 {
-		if s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, produced); err == nil {
-			s.Say("warning", "the results of earlier runs are not copied, because they exceed --max-size; raise that if the "+
-				"script reads them: %s", abridge(produced))
-		}
-	}
-	return err
-}
-
 // retire stops the peers of the last run that are not part of this one.
 func (s *startup) retire(ctx context.Context) error {
-	if s.last == nil || s.last.Ended && !s.resumes() {
+	if s.last == nil || s.last.Stage == Done && !s.resumes() {
 		return nil
 	}
 	gone := slices.DeleteFunc(slices.Clone(s.last.Peers), func(p Peer) bool {
 		return s.resumes() && s.run.find(p) >= 0 || slices.Contains(s.renamed, p.Name)
 	})
-	if len(gone) > 0 && !s.last.Stopped && !s.last.Ended {
+	if len(gone) > 0 && !s.last.Stopped && s.last.Stage != Done {
 		s.Say("stopping", "%s of run %s", abridge(names(gone)), s.last.Name)
 	}
 	var err error
@@ -134,34 +134,55 @@ func (s *startup) retire(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// maxNamed is the most names in one line.
+const maxNamed = 5
+
 // abridge lists the first few of some names.
 func abridge(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	if len(names) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
 	}
 	return strings.Join(names, ", ")
 }
 
-// start records the run before it starts a peer, so that no peer runs without a record.
-func (s *startup) start(ctx context.Context) error {
+// record stores the stage Starting, so that no peer runs without a record.
+func (s *startup) record() error {
 	if !s.resumes() {
 		if err := errors.Join(os.RemoveAll(s.path("logs")), os.Mkdir(s.path("logs"), 0o700)); err != nil {
 			return err
 		}
 	}
+	s.run.Stage = Starting
+	if len(s.idle) == 0 {
+		s.run.Stage = s.last.Stage
+	}
+	for _, m := range s.idle {
+		m.Starts = m.status.Starts
+	}
 	if err := s.save(s.run); err != nil {
 		return err
 	}
-	if s.last != nil && s.last.Ended && !s.resumes() {
+	_ = os.Remove(s.path(nextFile)) // the record has all that it had
+	if s.last != nil && s.last.Stage == Done && !s.resumes() {
 		_ = os.RemoveAll(s.path(backupDir, s.last.Project, backup.Name, s.last.Name)) // it only takes space
+	}
+	if len(s.idle) < len(s.all) {
+		return nil
+	}
+	return s.storeInputs(s.inputs)
+}
+
+// start is the stage Starting.
+func (s *startup) start(ctx context.Context) error {
+	if err := s.record(); err != nil {
+		return err
 	}
 	here := host.ThisMachine()
 	err := s.eachIdle(func(m *member) error {
 		s.openLog(m.Name).align(m.status)
 		started, err := m.Start(host.Job{
 			Script: s.script(m), Config: s.run.config(*m.Peer), Set: s.run.Set, RunKey: s.run.Key,
-			AtBoot: !s.run.NoBoot && m.machine != here, Alone: len(s.all) == 1,
+			AtBoot: !s.run.NoBoot && m.machine != here, Alone: len(s.all) == 1, Folders: s.layoutOf(m).folders,
 		})
 		if started.NoBoot != "" {
 			s.Say("note", "%s: %s, so after a reboot it waits for %s", m.Name, started.NoBoot,
@@ -171,14 +192,20 @@ func (s *startup) start(ctx context.Context) error {
 	})
 	if err != nil {
 		_, _ = s.stopPeers(context.WithoutCancel(ctx), s.run, s.idlePeers()) // err names the hosts that fail
-		s.run.Ended = !s.resumes()
-		s.run.Stopped = len(s.idle) == len(s.all) // or the next start would fetch what they had finished before
+		if !s.resumes() {
+			s.run.Stage = Done
+		}
+		s.run.Stopped = len(s.idle) == len(s.all)
 		return errors.Join(err, s.save(s.run))
 	}
 	if !s.resumes() { // only now, because a start that fails must leave the last run's model
 		s.freeMemory(ctx, s.last, s.retired)
 	}
 	s.announce()
+	if s.run.Stage == Starting {
+		s.run.Stage = Following
+		_ = s.save(s.run) // the peers run, and a later command continues from either stage
+	}
 	return nil
 }
 
@@ -196,9 +223,12 @@ func (s *startup) announce() {
 		s.Say("attached", "to run %s, whose peers keep the files and settings of their start", s.run.Name)
 	case len(s.idle) < len(s.all):
 		s.Say("started", "%s in run %s", abridge(names), s.run.Name)
-	case s.resumes() && s.run.steps > 0:
+	case s.resumes() && s.run.saved.Steps > 0:
 		s.Say("resumed", "run %s on %s", s.run.Name, abridge(names))
 	default:
 		s.Say("started", "run %s on %s", s.run.Name, abridge(names))
+	}
+	if s.resumes() && len(s.changed) > 0 {
+		s.Say("warning", "the run began before these changed: %s; --fresh begins a new one", abridge(s.changed))
 	}
 }

@@ -23,10 +23,10 @@ func (l *Launcher) Stop(ctx context.Context, r *Run) error {
 	if err != nil {
 		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
 	}
-	if furthest(append(views, l.backupView(ctx, r))).Saved.Steps > 0 {
+	if furthest(append(views, l.backupView(ctx, r))).Saved.Steps > 0 || len(succeeded(views)) > 0 {
 		return nil
 	}
-	return l.update(r, func(r *Run) { r.Ended = true })
+	return l.update(r, func(r *Run) { r.Stage = Done })
 }
 
 // stopPeers returns the last states of the peers.

@@ -86,18 +86,18 @@ func doing(views []View, activities ...Activity) []View {
 	return slices.DeleteFunc(slices.Clone(views), func(v View) bool { return !slices.Contains(activities, v.Activity()) })
 }
 
-// A stage says what the launcher waits for.
-type stage int
+// A holdup says what the launcher waits for.
+type holdup int
 
 const (
-	underWay  stage = iota // for the run itself: no peer holds up another
-	beginning              // for the peers without which the ready ones take no step
-	finishing              // for the peers that remain after one has finished
-	lacking                // for more peers, because too few of its own remain for the user's train.min_peers
-	hanging                // for any peer to end its step, because none makes progress
+	underWay  holdup = iota // for the run itself: no peer holds up another
+	beginning               // for the peers without which the ready ones take no step
+	finishing               // for the peers that remain after one has finished
+	lacking                 // for more peers, because too few of its own remain for the user's train.min_peers
+	hanging                 // for any peer to end its step, because none makes progress
 )
 
-func (l *waitList) stageOf(views []View) stage {
+func (l *waitList) holdupOf(views []View) holdup {
 	if count(views, host.Finished) > 0 {
 		return finishing
 	}
@@ -116,7 +116,7 @@ func (l *waitList) stageOf(views []View) stage {
 	return underWay
 }
 
-// A wait is the launcher's wait for one peer. It begins anew when the stage or its limit changes.
+// A wait is the launcher's wait for one peer. It begins anew when the holdup or its limit changes.
 type wait struct {
 	View
 	limit     time.Duration
@@ -132,18 +132,18 @@ func (w wait) expired() bool { return w.elapsed() >= w.limit }
 
 // A waitList holds the launcher's waits. It does no I/O and reads no clock.
 type waitList struct {
-	stage    stage
+	holdup   holdup
 	waits    []wait        // in the order of the peers
-	loadTime time.Duration // the longest that a ready peer had taken to load when the stage began
+	loadTime time.Duration // the longest that a ready peer had taken to load when the holdup began
 	// minPeers is the user's train.min_peers, which the launcher must not lower. It is 0 if the user has set none.
 	minPeers int
 }
 
 // update replaces the waits with those for the given views, all of which must have been seen.
 func (l *waitList) update(views []View, stopped bool) {
-	stage := l.stageOf(views)
-	if stage != l.stage {
-		*l = waitList{stage: stage, minPeers: l.minPeers}
+	holdup := l.holdupOf(views)
+	if holdup != l.holdup {
+		*l = waitList{holdup: holdup, minPeers: l.minPeers}
 		for _, v := range doing(views, ready) {
 			l.loadTime = max(l.loadTime, v.loadTime)
 		}
@@ -171,17 +171,17 @@ func (l *waitList) update(views []View, stopped bool) {
 // limit returns how long the launcher waits for a peer, or 0 if it does not.
 func (l *waitList) limit(v View, views []View) time.Duration {
 	switch {
-	case l.stage == beginning:
+	case l.holdup == beginning:
 		return l.limitAtStart(v)
-	case l.stage == lacking:
+	case l.holdup == lacking:
 		return longLimit
 	case v.mayRejoin || v.More && !v.mayRun():
 		return noLimit // its watcher settles both with its next requests
 	case !v.mayRun():
 		return 0
-	case l.stage == hanging:
+	case l.holdup == hanging:
 		return longLimit
-	case l.stage == finishing:
+	case l.holdup == finishing:
 		return limitAtEnd(v, views)
 	}
 	return noLimit
@@ -240,7 +240,7 @@ func (v View) supersededBy(other View) bool {
 	return !hasSteps && !v.Silent
 }
 
-// over reports whether the launcher has nobody left to wait for in this stage.
+// over reports whether the launcher has nobody left to wait for in this holdup.
 func (l *waitList) over() bool {
 	return !slices.ContainsFunc(l.waits, func(w wait) bool { return !w.expired() })
 }
@@ -250,7 +250,7 @@ func (l *waitList) modelDue() bool {
 	early := slices.ContainsFunc(l.waits, func(w wait) bool {
 		return w.limit == noLimit || w.asked.Sub(w.idleSince) < shortLimit
 	})
-	return l.stage == finishing && !early
+	return l.holdup == finishing && !early
 }
 
 // news returns the waits that the user should now hear of. It returns each wait once.
@@ -258,14 +258,14 @@ func (l *waitList) news() (news []wait) {
 	works := slices.ContainsFunc(l.waits, func(w wait) bool {
 		return slices.Contains([]Activity{loading, ready, training}, w.Activity())
 	})
-	if l.stage == underWay && works {
+	if l.holdup == underWay && works {
 		for i := range l.waits {
 			l.waits[i].since = l.waits[i].asked
 		}
 		return nil
 	}
 	for i, w := range l.waits {
-		endsWithout := l.stage == underWay && w.Err != nil && slices.ContainsFunc(l.waits, wait.evaluates)
+		endsWithout := l.holdup == underWay && w.Err != nil && slices.ContainsFunc(l.waits, wait.evaluates)
 		if !w.told && !endsWithout && w.elapsed() >= noticeAfter {
 			l.waits[i].told = true
 			news = append(news, w)

@@ -76,7 +76,7 @@ func (s *server) restore(_ context.Context, d Delivery) (Saved, error) {
 	if err != nil {
 		return Saved{}, fmt.Errorf("the checkpoint is damaged: %w", err)
 	}
-	arrived := describeSaved(arriving, loaded.Manifest)
+	arrived := dir.describeSaved(arriving, loaded.Manifest)
 	if own, _ := dir.saved(); arrived.Compare(own) < 0 {
 		return own, nil
 	}
@@ -98,7 +98,10 @@ func (d runDir) replaceCheckpoints(folder string, m checkpoint.Manifest) error {
 	if err := os.Rename(filepath.Join(folder, IdentityFile), d.path(IdentityFile)); err != nil {
 		return err
 	}
-	target := filepath.Join(d.path(CheckpointsDir), fmt.Sprintf("ckpt-%08d", m.Steps))
+	target := filepath.Join(d.checkpointsOf(d.trainingOf(m)), fmt.Sprintf("ckpt-%08d", m.Steps))
+	if err := os.MkdirAll(filepath.Dir(target), 0o700); err != nil {
+		return err
+	}
 	if err := cmp.Or(os.RemoveAll(target), os.Rename(folder, target)); err != nil {
 		return err
 	}

@@ -174,7 +174,7 @@ func (c *Client) Export(f Format, store Receiver) error { return c.deliver(opExp
 // Collect passes a file or a folder of the script's working directory to store.
 func (c *Client) Collect(path string, store Receiver) error { return c.deliver(opCollect, path, store) }
 
-// Results lists what the script has written to the peer's copy of the project.
+// Results lists what the script has changed.
 func (c *Client) Results() ([]Result, error) { return call[[]Result](c, opWritten, nil) }
 
 // Send passes some regular files of Results to store.
@@ -213,6 +213,9 @@ func (c *Client) Adopt(taken []string) (string, error) { return call[string](c, 
 
 // FreeMemory deletes a checkpoint that is in the host's memory.
 func (c *Client) FreeMemory() error { return c.do(opFree, nil) }
+
+// Delete deletes the peer's folder, with all its runs.
+func (c *Client) Delete() error { return c.do(opDelete, nil) }
 
 // Tunnel joins Conn to the agent's HTTP server. No call may follow.
 func (c *Client) Tunnel() error { return c.do(opTunnel, nil) }

@@ -18,8 +18,12 @@ import (
 // reserve is the space that must remain free after the copy, for the first checkpoints and the output.
 const reserve = 50e6
 
-// copyDir is the folder of the project's copy, in that of the peer.
-const copyDir = "project"
+// The folders in that of a peer, besides those of its runs.
+const (
+	copyDir    = "project"
+	earlierDir = "earlier"
+	packageDir = "python"
+)
 
 func (p Place) listPath() string { return filepath.Join(p.Dir, "project.json") }
 
@@ -37,10 +41,10 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	s.files, s.needed = files, []int{}
 	var size int64
 	resumes, present := s.place.runDir().record().Starts > 0, slices.Clone(files)
-	if !resumes {
-		if err := s.place.clean(); err != nil {
-			return nil, fmt.Errorf("move the files of the last run aside: %w", err)
-		}
+	if resumes { // the user's files may replace some that the script has written
+		_ = Preserve(string(s.place.runDir())) // the agent tries again, and reports a failure
+	} else if err := s.place.clean(); err != nil {
+		return nil, fmt.Errorf("move the files of the last run aside: %w", err)
 	}
 	for i, f := range files {
 		if f.Mode.IsRegular() && (copied[f.Path] != f || !keeps(root, f, resumes)) {

@@ -34,7 +34,7 @@ func (s *server) environment(script Script) (environ.List, error) {
 	for _, root := range s.roots {
 		env.Prepend("PYTHONPATH", root)
 	}
-	dir := filepath.Join(s.place.Dir, "python")
+	dir := filepath.Join(s.place.Dir, packageDir)
 	if err := s.create(dir); err != nil {
 		return nil, err
 	}
@@ -47,6 +47,7 @@ func (s *server) environment(script Script) (environ.List, error) {
 	}
 	if s.place.Folder == "" {
 		env.Set(CopyVariable, s.workDir())
+		env.Set(RecordsVariable, string(s.place.runDir()))
 	}
 	if script.Slow > 1 {
 		env.Set(SlowVariable, strconv.FormatFloat(script.Slow, 'g', -1, 64))
@@ -77,6 +78,8 @@ const (
 	AttachVariable = "STARLING_ATTACH"
 	// CopyVariable names a folder to which no other peer writes.
 	CopyVariable = "STARLING_COPY"
+	// RecordsVariable names the folder of writesFile and foldersFile.
+	RecordsVariable = "STARLING_RECORDS"
 )
 
 // SlowVariable makes the Python package stretch each step by a factor.

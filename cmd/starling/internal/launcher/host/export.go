@@ -32,7 +32,8 @@ type Delivery struct {
 }
 
 func (s *server) export(ctx context.Context, f Format) (Delivery, error) {
-	checkpoints := s.place.runDir().path(CheckpointsDir)
+	saved, _ := s.place.runDir().saved()
+	checkpoints := s.place.runDir().checkpointsOf(saved.Training)
 	if f.Kind == "" {
 		e, err := checkpoint.OpenExport(checkpoints)
 		if err != nil {
@@ -66,7 +67,7 @@ func (s *server) export(ctx context.Context, f Format) (Delivery, error) {
 
 func (s *server) collect(_ context.Context, path string) (Delivery, error) {
 	if !filepath.IsLocal(path) {
-		return Delivery{}, fmt.Errorf("%s is not inside the script's folder: give a relative path", path)
+		return s.collectOutside(path)
 	}
 	d, err := s.deliver(s.workDir(), filepath.ToSlash(filepath.Clean(path)))
 	if errors.Is(err, fs.ErrNotExist) {

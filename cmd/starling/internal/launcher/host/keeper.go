@@ -199,6 +199,9 @@ func (w lossy) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// ReasonUnattached is the reason in the result of an agent whose script has succeeded without attaching.
+const ReasonUnattached = "unattached"
+
 // result is what an agent writes at its end.
 type result struct {
 	Reason    string `json:"reason"`

@@ -6,6 +6,7 @@ package host
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -26,9 +27,14 @@ const (
 type preserved struct {
 	Restarts int      `json:"restarts"`
 	Files    []Result `json:"files"`
+	// Saved has the peer's checkpoint at each restart, by Result.Before.
+	Saved map[string]Saved `json:"saved,omitempty"`
+	// Gone lists the files that the script had deleted before the last restart.
+	Gone map[string]bool `json:"gone,omitempty"`
 }
 
 func (d runDir) preserved() (p preserved) {
+	p.Saved = map[string]Saved{}
 	_ = readJSON(d.path(preservedFile), &p) // most scripts never restart
 	return p
 }
@@ -38,11 +44,15 @@ func Preserve(folder string) error {
 	dir, place := runDir(folder), Place{Dir: filepath.Dir(folder)}
 	results, err := place.written()
 	kept := dir.preserved()
+	kept.Gone = map[string]bool{}
 	known := map[project.File]bool{}
 	for _, r := range kept.Files {
 		known[r.File] = true
+		kept.Gone[r.Path] = !disk.Exists(filepath.Join(place.Dir, copyDir, r.Path))
 	}
-	results = slices.DeleteFunc(results, func(r Result) bool { return !r.Mode.IsRegular() || known[r.File] })
+	results = slices.DeleteFunc(thin(results, project.MaxFiles), func(r Result) bool {
+		return r.Kind != Written || !r.Mode.IsRegular() || known[r.File]
+	})
 	if err != nil || len(results) == 0 {
 		return err
 	}
@@ -52,8 +62,10 @@ func Preserve(folder string) error {
 		room = min(room, free/10)
 	}
 	kept.Restarts++
+	before := fmt.Sprint("before-restart-", kept.Restarts)
+	kept.Saved[before], _ = dir.saved()
 	for _, r := range results {
-		r.Before = fmt.Sprint("before-restart-", kept.Restarts)
+		r.Before = before
 		if room -= r.Size; room < 0 {
 			err = fmt.Errorf("there is no room for a copy of %s and of larger files", r.Path)
 			break
@@ -75,18 +87,45 @@ func copyFile(to, from string, size int64) error {
 }
 
 // replaced returns the preserved files whose content the copy no longer has. A file that has only grown still has it.
-func (p Place) replaced() []Result {
-	return slices.DeleteFunc(p.runDir().preserved().Files, func(r Result) bool {
-		before := hashOf(p.runDir().path(filepath.Join(r.Before, r.Path)), r.Size)
-		return before == "" || before == hashOf(filepath.Join(p.Dir, copyDir, r.Path), r.Size)
-	})
+func (p Place) replaced() (results []Result) {
+	kept := p.runDir().preserved()
+	now, _ := p.runDir().saved()
+	decided := map[string]bool{} // the first version since the last step prevails
+	for _, r := range kept.Files {
+		if now.Steps > 0 && kept.Saved[r.Before].Compare(now) == 0 && !decided[r.Path] {
+			r.Prevails = true
+			decided[r.Path] = true
+		}
+		before := HashOf(p.runDir().path(filepath.Join(r.Before, r.Path)), r.Size)
+		if before != "" && before != HashOf(filepath.Join(p.Dir, copyDir, r.Path), r.Size) {
+			results = append(results, r)
+		}
+	}
+	return results
 }
 
-// hashOf returns the hash of the first bytes of a file, or "" if it has fewer.
-func hashOf(name string, size int64) string {
+// putBack restores the files that the script has deleted or shortened since its restart.
+func (p Place) putBack() error {
+	kept := p.runDir().preserved()
+	decided := map[string]bool{}
+	for _, r := range slices.Backward(kept.Files) {
+		name := filepath.Join(p.Dir, copyDir, r.Path)
+		info, err := os.Lstat(name)
+		if isLost := err != nil || info.Size() < r.Size; isLost && !decided[r.Path] && !kept.Gone[r.Path] {
+			if err := copyFile(name, p.runDir().path(filepath.Join(r.Before, r.Path)), r.Size); err != nil {
+				return err
+			}
+		}
+		decided[r.Path] = true
+	}
+	return nil
+}
+
+// HashOf returns the hash of the first bytes of a file, or "" if it has fewer.
+func HashOf(name string, size int64) string {
 	h := sha256.New()
 	if sendFile(h, name, size) != nil {
 		return ""
 	}
-	return string(h.Sum(nil))
+	return hex.EncodeToString(h.Sum(nil))
 }

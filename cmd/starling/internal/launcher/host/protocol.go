@@ -56,6 +56,7 @@ const (
 	opRestore    = "restore"
 	opAdopt      = "adopt"
 	opFree       = "free"
+	opDelete     = "delete"
 )
 
 type message struct {
@@ -112,14 +113,18 @@ const (
 	CheckpointsDir = "checkpoints"
 	ConfigFile     = "agent.yaml"
 
-	commandFile  = "command.json" // how the keeper starts the agent
-	recordFile   = "keeper.json"
-	lockFile     = "keeper.lock"    // locked while the keeper runs
-	stopFile     = "stop"           // exists if the user has stopped the peer
-	minPeersFile = "min_peers.json" // overrides train.min_peers until the next start
-	resultFile   = "result.json"    // what the agent prints for --json
-	outputFile   = "output.log"     // all output of the agent and the script
-	printedFile  = "script.log"     // the script's output alone
-	noticesFile  = "notices.jsonl"  // of the agent and the keeper, since the last start
-	heldFile     = "held"           // exists while a checkpoint is in memory
+	commandFile    = "command.json" // how the keeper starts the agent
+	recordFile     = "keeper.json"
+	lockFile       = "keeper.lock"    // locked while the keeper runs
+	stopFile       = "stop"           // exists if the user has stopped the peer
+	minPeersFile   = "min_peers.json" // overrides train.min_peers until the next start
+	resultFile     = "result.json"    // what the agent prints for --json
+	outputFile     = "output.log"     // all output of the agent and the script
+	printedFile    = "script.log"     // the script's output alone
+	noticesFile    = "notices.jsonl"  // of the agent and the keeper, since the last start
+	heldFile       = "held"           // exists while a checkpoint is in memory
+	startedFile    = "started"        // has the time of the run's first start
+	writesFile     = "writes"         // an action, a space, a path and a NUL for each of the script's writes
+	foldersFile    = "folders"        // Job.Folders, separated by NUL
+	attendanceFile = "attendance.json"
 )

@@ -3,38 +3,63 @@ package host
 // This file finds what a script has written to its copy of the project.
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
 )
 
-// A Result is a file, folder or link that the script has created or changed.
+// A Kind says what the script has done to a path.
+type Kind string
+
+// The kinds of results. Only a Written one has content.
+const (
+	Written Kind = ""        // it has created or changed a file, folder or link
+	Deleted Kind = "deleted" // it has deleted what the launcher had copied
+	Cleared Kind = "cleared" // it has deleted a folder with all its content, and may have created it again
+	Crowded Kind = "crowded" // it has written too many files to this folder to list them
+	Outside Kind = "outside" // it has written to this path outside its copy
+)
+
+// A Result is a change that the script has made.
 type Result struct {
 	project.File
+	Kind Kind `json:"kind,omitempty"`
 	// Was is the file that the launcher had copied to that path, if any.
 	Was project.File `json:"was,omitzero"`
 	// Before is set for a version that the script has replaced after a restart. It names the folder of that version.
 	Before string `json:"before,omitempty"`
+	// Prevails says that the script has trained nothing since it wrote this earlier version.
+	Prevails bool `json:"prevails,omitempty"`
+	// Early says that the script has not changed the file since its training began, as with data that it prepares.
+	Early bool `json:"early,omitempty"`
+	// Appended says that the script first opened the file to append to it.
+	Appended bool `json:"appended,omitempty"`
 }
 
-// written lists the results in the copy. Each folder precedes its content.
+// copied returns the files that the launcher has copied. It reports whether the peer has a copy.
+func (p Place) copied() (list []project.File, ok bool) {
+	ok = readJSON(p.listPath(), &list) == nil && disk.Exists(filepath.Join(p.Dir, copyDir))
+	return list, ok
+}
+
+// written lists the Written results in the copy. Each folder precedes its content.
 func (p Place) written() (results []Result, err error) {
-	var list []project.File
-	if readJSON(p.listPath(), &list) != nil {
-		return nil, nil //nolint:nilerr // the peer has no copy
-	}
-	copied, dir := byPath(list), filepath.Join(p.Dir, copyDir)
-	if !disk.Exists(dir) {
+	list, ok := p.copied()
+	if !ok {
 		return nil, nil
 	}
+	copied, dir := byPath(list), filepath.Join(p.Dir, copyDir)
 	err = filepath.WalkDir(dir, func(full string, entry fs.DirEntry, err error) error {
 		if err != nil || full == dir {
 			return err
@@ -96,7 +121,7 @@ func (p Place) clean() error {
 	if err != nil {
 		return err
 	}
-	aside := filepath.Join(p.Dir, "earlier", time.Now().UTC().Format("20060102-150405.000"))
+	aside := filepath.Join(p.Dir, earlierDir, time.Now().UTC().Format("20060102-150405.000"))
 	for _, r := range results {
 		to := filepath.Join(aside, r.Path)
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
@@ -113,12 +138,66 @@ func (p Place) clean() error {
 	return nil
 }
 
+// deleted lists the copied files that are gone.
+func (p Place) deleted() (results []Result) {
+	list, ok := p.copied()
+	for _, f := range list {
+		_, err := os.Lstat(filepath.Join(p.Dir, copyDir, f.Path))
+		if ok && f.Size >= 0 && errors.Is(err, fs.ErrNotExist) {
+			results = append(results, Result{File: f, Kind: Deleted, Was: f})
+		}
+	}
+	return results
+}
+
 func (s *server) results() ([]Result, error) {
 	results, err := s.place.written()
-	if len(results) > project.MaxFiles {
-		return nil, fmt.Errorf("the script has written more than %d files: copy them from %s", project.MaxFiles, s.workDir())
+	if err != nil {
+		return nil, err
 	}
-	return append(results, s.place.replaced()...), err
+	results = thin(results, project.MaxFiles)
+	noted := s.place.writes()
+	began := s.place.runDir().attendance().Began
+	for i, r := range results {
+		results[i].Appended = noted.first[r.Path] == wroteAtEnd
+		results[i].Early = time.Unix(0, r.Modified).Before(began)
+	}
+	return slices.Concat(results, s.place.deleted(), noted.cleared, s.place.replaced(), s.place.outside(noted)), nil
+}
+
+// thin leaves at most limit results with content. It replaces the fullest folders by results of kind Crowded.
+func thin(results []Result, limit int) []Result {
+	var crowded []Result
+	for len(results) > limit {
+		dir := fullest(results)
+		crowded = append(crowded, Result{File: project.File{Path: dir}, Kind: Crowded})
+		if dir == "." { // a script saves its results last
+			slices.SortStableFunc(results, func(a, b Result) int { return cmp.Compare(b.Modified, a.Modified) })
+			results = results[:limit]
+		}
+		results = slices.DeleteFunc(results, func(r Result) bool { return strings.HasPrefix(r.Path+"/", dir+"/") })
+	}
+	return append(results, crowded...)
+}
+
+// fullest returns the deepest folder that has nearly all results of the fullest one. It returns "." if no folder has a
+// hundredth of the results.
+func fullest(results []Result) string {
+	counts := map[string]int{}
+	most := len(results) / 100
+	for _, r := range results {
+		for dir := path.Dir(r.Path); dir != "."; dir = path.Dir(dir) {
+			counts[dir]++
+			most = max(most, counts[dir])
+		}
+	}
+	best := ""
+	for _, dir := range slices.Sorted(maps.Keys(counts)) {
+		if 100*counts[dir] >= 99*most && len(dir) > len(best) {
+			best = dir
+		}
+	}
+	return cmp.Or(best, ".")
 }
 
 // sendResults delivers files as they are now, in the given order.

@@ -1,25 +1,24 @@
 package host
 
 import (
+	"fmt"
 	"io"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 )
 
 func TestResultsIncludeWhatARestartHasReplaced(t *testing.T) {
 	t.Parallel()
 	c, place := connect(t)
 	root, copied := t.TempDir(), filepath.Join(place.Dir, copyDir)
-	write(t, root, "same", "0", "edited", "0", ".gitignore", "out/", "out/plots/old", "0")
+	write(t, root, "same", "0", "edited", "0", "out/plots/old", "0")
 	backdate(t, root, "edited")
 	copyFolder(t, c, root)
-	if err := os.WriteFile(copied+"/out/plots/best", []byte("1"), 0o600); err != nil {
-		t.Fatalf("an ignored folder is missing: %v", err)
-	}
-	write(t, copied, "edited", "2", "log", "3", "__pycache__/x", "0")
+	write(t, copied, "out/plots/best", "1", "edited", "2", "log", "3", "__pycache__/x", "0")
 	if err := Preserve(string(place.runDir())); err != nil {
 		t.Fatal(err)
 	}
@@ -40,5 +39,19 @@ func TestResultsIncludeWhatARestartHasReplaced(t *testing.T) {
 	})
 	if err != nil || string(content) != "23451" {
 		t.Errorf("got %q, %v", content, err)
+	}
+}
+
+func TestACrowdedFolderLeavesRoomForTheResults(t *testing.T) {
+	t.Parallel()
+	for pattern, want := range map[string]string{"data/%d/x": "data", "out/samples/%d": "out/samples", "%d": "."} {
+		results := []Result{{File: project.File{Path: "out/model", Modified: 1}}}
+		for i := range 1000 {
+			results = append(results, Result{File: project.File{Path: fmt.Sprintf(pattern, i)}})
+		}
+		got := thin(results, 900)
+		if last := got[len(got)-1]; got[0].Path != "out/model" || last.Kind != Crowded || last.Path != want {
+			t.Errorf("%s: got %+v to %+v", pattern, got[0], last)
+		}
 	}
 }

@@ -118,6 +118,7 @@ func (s *server) operations() map[string]operation {
 		opRestore:    typed(s.restore),
 		opAdopt:      typed(s.adopt),
 		opFree:       action(func(context.Context) error { return s.place.runDir().freeMemory() }),
+		opDelete:     action(s.deletePeer),
 		opTunnel:     action(s.tunnel),
 		opAccept:     typed(s.accept),
 		opConnect:    typed(s.connect),

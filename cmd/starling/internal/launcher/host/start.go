@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/internal/environ"
@@ -21,6 +22,9 @@ type Job struct {
 	RunKey string   `json:"run_key"`
 	AtBoot bool     `json:"at_boot"` // start the peer again when the host boots
 	Alone  bool     `json:"alone"`   // the run has no other peer
+	// Folders exist in the project, but the copy lacks their files. The peer creates them when its training begins, so
+	// that the script does not take them for prepared data, and can still save to them.
+	Folders []string `json:"folders,omitempty"`
 }
 
 // Started is the result of a start.
@@ -63,7 +67,8 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 	if err := errors.Join(
 		WritePrivate(dir.path(ConfigFile), []byte(job.Config)), WritePrivate(dir.path(RunKeyFile), []byte(job.RunKey)),
 		writeJSON(dir.path(commandFile), c), remove(dir.path(stopFile)), remove(dir.path(minPeersFile)),
-		remove(dir.path(noticesFile)),
+		remove(dir.path(noticesFile)), dir.markStart(),
+		WritePrivate(dir.path(foldersFile), []byte(strings.Join(job.Folders, "\x00"))),
 	); err != nil {
 		return started, err
 	}
@@ -78,6 +83,15 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 		return started, err
 	}
 	return started, nil
+}
+
+// markStart creates startedFile, unless it exists.
+func (d runDir) markStart() error {
+	file, err := d.appendTo(startedFile)
+	if err != nil {
+		return err
+	}
+	return file.Close()
 }
 
 // startKeeper starts a keeper that outlives this process, and waits until it has written its record.

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/address"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -63,6 +64,8 @@ type Status struct {
 	Role  Role           `json:"role,omitzero"`   // of a finished peer
 	// StepsLeft is positive if the peer has finished before the run's last step.
 	StepsLeft uint64 `json:"steps_left,omitempty"`
+	// AtLimit says that train.stop.time has ended the peer, so that another start would train more.
+	AtLimit bool `json:"at_limit,omitempty"`
 	// Silent says that the agent has an HTTP server, which has not answered.
 	Silent bool `json:"silent,omitempty"`
 	// Position is the step of the run's clock at which the peer has finished, or 0.
@@ -73,6 +76,9 @@ type Status struct {
 	MinPeers int `json:"min_peers,omitempty"`
 	// DiskFull says that the peer's folder has no room even for its output.
 	DiskFull bool `json:"disk_full,omitempty"`
+	// Unattached says that the peer has failed only because its script has succeeded without joining the run.
+	Unattached bool       `json:"unattached,omitempty"`
+	Attendance Attendance `json:"attendance,omitzero"`
 
 	Output  []byte          `json:"output,omitempty"`
 	Printed []byte          `json:"printed,omitempty"`
@@ -94,13 +100,18 @@ type Saved struct {
 	Hash     string `json:"hash"`                // of the model's file
 	Position uint64 `json:"position,omitempty"`  // of the run's clock, if it has one
 	InMemory bool   `json:"in_memory,omitempty"` // see Holder
+	Training int    `json:"training,omitempty"`  // see Attendance
+	// Final is the record on which the agents have agreed at their end, without its parts. It is nil if there is none.
+	Final *protocol.Final `json:"final,omitempty"`
 }
 
 // Step returns how far the checkpoint is trained.
 func (s Saved) Step() uint64 { return cmp.Or(s.Position, s.Steps) }
 
 // Compare orders the checkpoints of a run by their training.
-func (s Saved) Compare(other Saved) int { return cmp.Compare(s.Step(), other.Step()) }
+func (s Saved) Compare(other Saved) int {
+	return cmp.Or(cmp.Compare(s.Training, other.Training), cmp.Compare(s.Step(), other.Step()))
+}
 
 // maxOutput bounds the output in one Status.
 const maxOutput = 1 << 20
@@ -112,14 +123,17 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	free, known := disk.Free(string(dir))
 	status := Status{
 		Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: saved, Starts: r.Starts, MinPeers: dir.minPeers(),
-		DiskFull: known && free < maxOutput,
+		DiskFull: known && free < maxOutput, Attendance: dir.attendance(),
 	}
 	switch {
 	case r.Phase == Finished:
 		result := dir.result()
 		status.StepsLeft = result.StepsLeft
+		status.AtLimit = result.Reason == string(protocol.TimeLimit)
 		status.Role = result.Role
 		status.Position = saved.Position
+	case r.Phase == Failed:
+		status.Unattached = dir.result().Reason == ReasonUnattached
 	case kept && r.Phase == Running:
 		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
 			state, err := recorded.Ask(ctx, "")
@@ -146,7 +160,10 @@ func (d runDir) saved() (newest Saved, folder string) {
 	var manifest checkpoint.Manifest
 	for _, candidate := range d.checkpoints() {
 		var m checkpoint.Manifest
-		if readJSON(filepath.Join(candidate, manifestFile), &m) == nil && m.Steps > manifest.Steps {
+		if readJSON(filepath.Join(candidate, manifestFile), &m) != nil || m.Steps == 0 {
+			continue
+		}
+		if cmp.Or(cmp.Compare(d.trainingOf(m), d.trainingOf(manifest)), cmp.Compare(m.Steps, manifest.Steps)) > 0 {
 			manifest = m
 			folder = candidate
 		}
@@ -154,37 +171,33 @@ func (d runDir) saved() (newest Saved, folder string) {
 	if folder == "" {
 		return Saved{}, ""
 	}
-	return describeSaved(folder, manifest), folder
+	return d.describeSaved(folder, manifest), folder
 }
 
-func describeSaved(folder string, m checkpoint.Manifest) Saved {
-	return Saved{
-		Steps: m.Steps, Hash: m.Files[checkpoint.ModelFile].SHA256, Position: position(folder), InMemory: isHeld(folder),
-	}
-}
-
-// checkpoints returns the folders of the peer's checkpoints.
-func (d runDir) checkpoints() (folders []string) {
-	entries, _ := os.ReadDir(d.path(CheckpointsDir)) // the agent creates the folder
-	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), "ckpt-") {
-			folders = append(folders, filepath.Join(d.path(CheckpointsDir), entry.Name()))
-		}
-	}
-	return folders
-}
-
-// position returns the step of the run's clock in a checkpoint, or 0 if there is no clock.
-func position(folder string) uint64 {
+func (d runDir) describeSaved(folder string, m checkpoint.Manifest) Saved {
 	var machine struct {
 		Job struct {
 			Position float64 `json:"position"`
 		} `json:"Job"`
+		Ending protocol.EndingState `json:"Ending"`
 	}
-	if readJSON(filepath.Join(folder, "machine.json"), &machine) != nil {
-		return 0
+	_ = readJSON(filepath.Join(folder, "machine.json"), &machine) // a run without a clock has neither
+	if machine.Ending.Final != nil {
+		machine.Ending.Final.Parts = nil
 	}
-	return uint64(math.Ceil(machine.Job.Position))
+	return Saved{
+		Steps: m.Steps, Hash: m.Files[checkpoint.ModelFile].SHA256, Position: uint64(math.Ceil(machine.Job.Position)),
+		InMemory: isHeld(folder), Training: d.trainingOf(m), Final: machine.Ending.Final,
+	}
+}
+
+// checkpoints returns the folders of the peer's checkpoints, of all trainings.
+func (d runDir) checkpoints() []string {
+	folders, _ := fs.Glob(os.DirFS(string(d)), CheckpointsDir+"*/ckpt-*") // the pattern is valid
+	for i, name := range folders {
+		folders[i] = d.path(name)
+	}
+	return folders
 }
 
 // readFrom returns at most maxOutput bytes of a file, and the offset after them.

@@ -25,6 +25,12 @@ import (
 // IgnoreFile is the name of the ignore file that only Starling reads. It overrides the .gitignore beside it.
 const IgnoreFile = ".starlingignore"
 
+// StateDir is the launcher's folder in a project.
+const StateDir = ".starling"
+
+// Draft is the name under which the launcher writes to a folder of the user until the content is complete.
+const Draft = ".starling-draft"
+
 // MaxFiles is the largest number of files in a project.
 const MaxFiles = 100_000
 
@@ -39,9 +45,10 @@ type File struct {
 
 // A List is the result of Select.
 type List struct {
-	Files   []File   // each folder precedes its content
-	Bytes   int64    // the total size
-	Ignored []string // what ignore files exclude; a folder ends with a slash
+	Files    []File    // each folder precedes its content
+	Bytes    int64     // the total size
+	Ignored  []Ignored // what ignore files exclude
+	Excepted []string  // the exceptions that exist
 }
 
 // Count returns the number of files that are not folders.
@@ -55,7 +62,7 @@ func (l *List) Count() (n int) {
 }
 
 // never lists the names that no host needs.
-var never = []string{".git", ".hg", ".ssh", ".starling", "__pycache__", ".ipynb_checkpoints", ".DS_Store"}
+var never = []string{".git", ".hg", ".ssh", StateDir, Draft, "__pycache__", ".ipynb_checkpoints", ".DS_Store"}
 
 // IsReserved reports whether a path has a name that is copied in neither direction. Some file systems ignore case.
 func IsReserved(name string) bool {
@@ -64,10 +71,12 @@ func IsReserved(name string) bool {
 	})
 }
 
-// StaysOnItsMachine reports whether a file has a reserved name, or is a Python environment, which holds absolute paths.
+// StaysOnItsMachine reports whether a file has a reserved name, is the folder of a peer, or is a Python environment,
+// which holds absolute paths.
 func StaysOnItsMachine(full string, isDir bool) bool {
 	has := func(name string) bool { return isDir && disk.Exists(filepath.Join(full, name)) }
-	return IsReserved(filepath.Base(full)) || has("pyvenv.cfg") || has("conda-meta")
+	isPeer := has("project.json") && has("project") && has(".gitignore")
+	return IsReserved(filepath.Base(full)) || isPeer || has("pyvenv.cfg") || has("conda-meta")
 }
 
 type selection struct {
@@ -88,7 +97,7 @@ func Select(ctx context.Context, root string, limit int64, except []string) (*Li
 	if err != nil {
 		return nil, err
 	}
-	s := &selection{root: root, limit: limit, except: except, own: gitignore.New("")}
+	s := &selection{root: root, limit: limit, except: slices.Sorted(slices.Values(except)), own: gitignore.New("")}
 	s.readRepository(ctx)
 	if err := s.walk(ctx, "."); err != nil {
 		return nil, err
@@ -163,14 +172,10 @@ func (s *selection) readIgnoreFile(name, scope string) error {
 func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
 	full := filepath.Join(s.root, name)
 	switch {
-	case StaysOnItsMachine(full, isDir), slices.Contains(s.except, name):
+	case StaysOnItsMachine(full, isDir), s.excepts(name):
 		return nil
 	case s.ignores(name, isDir):
-		if isDir {
-			s.addEmpty(name)
-			name += "/"
-		}
-		s.Ignored = append(s.Ignored, name)
+		s.addIgnored(ctx, name)
 		return nil
 	case !utf8.ValidString(name):
 		return fmt.Errorf("the name %q is not UTF-8: rename the file, or list it in %s", name, IgnoreFile)
@@ -189,26 +194,13 @@ func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
 	return s.walk(ctx, name)
 }
 
-// maxSearched bounds the entries of an ignored folder among which addEmpty looks for further folders.
-const maxSearched = 1000
-
-// addEmpty adds an ignored folder without its files, because the script may write there. It leaves out the checkpoints
-// of trainers, which would try to resume from an empty one.
-func (s *selection) addEmpty(dir string) {
-	searched := 0
-	_ = fs.WalkDir(os.DirFS(s.root), dir, func(name string, entry fs.DirEntry, err error) error { // it returns no error
-		switch searched++; {
-		case searched > maxSearched:
-			return fs.SkipAll
-		case err != nil || !entry.IsDir():
-		case !utf8.ValidString(name), strings.HasPrefix(entry.Name(), "checkpoint-"),
-			StaysOnItsMachine(filepath.Join(s.root, name), true):
-			return fs.SkipDir
-		default:
-			s.Files = append(s.Files, File{Path: name, Mode: fs.ModeDir | 0o755})
-		}
-		return nil //nolint:nilerr // the script cannot write to an unreadable folder either
-	})
+// excepts reports whether a path is among the exceptions, and lists it then.
+func (s *selection) excepts(name string) bool {
+	_, found := slices.BinarySearch(s.except, name)
+	if found {
+		s.Excepted = append(s.Excepted, name)
+	}
+	return found
 }
 
 // describe returns a link to a file as that file, so that the copy works on a host without the target. A link to a

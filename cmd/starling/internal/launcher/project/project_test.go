@@ -3,6 +3,7 @@ package project
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,7 +38,7 @@ func selected(t *testing.T, root string, except ...string) (files, ignored strin
 			names = append(names, f.Path)
 		}
 	}
-	return strings.Join(names, " "), strings.Join(list.Ignored, " ")
+	return strings.Join(names, " "), strings.Trim(fmt.Sprint(list.Ignored), "[]")
 }
 
 func TestIgnoreFiles(t *testing.T) {

@@ -1,0 +1,94 @@
+package launcher
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+)
+
+// This file chooses the peer from which the model, the files and the summary come.
+
+// rank orders the peers that have a checkpoint, best first: the finished ones, and then the most trained.
+func rank(views []View) []View {
+	ranked := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Saved.Steps == 0 })
+	slices.SortStableFunc(ranked, func(a, b View) int {
+		aDone, bDone := a.Phase == host.Finished, b.Phase == host.Finished
+		if !aDone || !bDone {
+			return cmp.Or(prefer(aDone, bDone), b.Saved.Compare(a.Saved))
+		}
+		return cmp.Or(cmp.Compare(b.Saved.Training, a.Saved.Training), cmp.Compare(a.StepsLeft, b.StepsLeft),
+			compareFinished(a, b, views))
+	})
+	return ranked
+}
+
+// prefer orders the side for which a condition holds before the other.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// compareFinished follows the agents' own order of their final records. A run without a clock has none. There the most
+// common model comes first, and then the earliest, because a later peer may have trained on alone.
+func compareFinished(a, b View, views []View) int {
+	if x, y := a.Saved.Final, b.Saved.Final; x != nil || y != nil {
+		return cmp.Or(cmp.Compare(b.Position, a.Position), prefer(x.Precedes(y), y.Precedes(x)), compareScripts(a, b))
+	}
+	if order := compareScripts(a, b); order != 0 || a.Saved.Hash == b.Saved.Hash {
+		return order
+	}
+	return cmp.Or(cmp.Compare(len(sharing(views, b)), len(sharing(views, a))), a.Ended.Compare(b.Ended))
+}
+
+// compareScripts puts the script first that has seen most of the run, and then the speaker's. Another script that has
+// failed after its training comes last: it may have missed a file that only the speaker writes.
+func compareScripts(a, b View) int {
+	counts := func(v View) bool { return v.Error == "" || v.Role.Speaks }
+	return cmp.Or(prefer(counts(a), counts(b)), cmp.Compare(a.absence(), b.absence()),
+		prefer(a.Role.Speaks, b.Role.Speaks))
+}
+
+// An absence says how much of a run a script has missed.
+type absence int
+
+const (
+	sawAll     absence = iota
+	restarted          // its host has kept the files from before
+	joinedLate         // its host has nothing of the first steps
+)
+
+func (v View) absence() absence {
+	const leeway = 20 // peers that begin together may be some steps apart, but not this part of the run
+	switch {
+	case v.Attendance.From > max(v.Position/leeway, 1):
+		return joinedLate
+	case v.Attendance.Restarts > 0:
+		return restarted
+	}
+	return sawAll
+}
+
+// succeeded returns the peers whose scripts have reached their end, best first. Those without a step count only if no
+// peer has trained.
+func succeeded(views []View) []View {
+	if ranked := rank(views); len(ranked) > 0 {
+		return doing(ranked, Activity(host.Finished))
+	}
+	return slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Phase != host.Finished && !v.Unattached })
+}
+
+// sharing returns the names of the peers that have the model of v.
+func sharing(views []View, v View) (names []string) {
+	for _, other := range views {
+		if other.Saved.Hash == v.Saved.Hash {
+			names = append(names, other.Peer.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,126 @@
+//go:build linux || darwin
+
+package e2e
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
+)
+
+// quickModule trains size weights towards a target, and returns the first one and whether it has taken a step.
+const quickModule = `import json, os, shutil, sys, time
+import numpy as np
+import starling
+
+def train(target, size=4, each=lambda mesh, step: None):
+    w, steps = np.zeros(size, np.float32), []
+    with starling.session({"w": w}) as mesh:
+        for step in starling.steps(40):
+            each(mesh, step)
+            w += 0.3 * (target - w)
+            steps.append(int(step))
+            mesh.step(1.0)
+    return f"{w[0]:.1f} {bool(steps)}"
+
+def save(name, text, mode="w"):
+    with open(name, mode) as file:
+        file.write(text)
+`
+
+func newQuickWorkplace(t *testing.T, script string) *workplace {
+	t.Helper()
+	w := newWorkplace(t)
+	w.write("quick.py", quickModule)
+	w.write("train.py", "from quick import *\n"+script)
+	return w
+}
+
+// checkFiles checks pairs of names and texts. An empty text stands for no file.
+func (w *workplace) checkFiles(pairs ...string) {
+	w.Helper()
+	for pair := range slices.Chunk(pairs, 2) {
+		if got := w.read(pair[0]); got != pair[1] {
+			w.Errorf("%s holds %.40q, want %q", pair[0], got, pair[1])
+		}
+	}
+}
+
+func TestRunTrainsNewWorkAndNothingTwice(t *testing.T) {
+	testkit.Process(t)
+	w := newQuickWorkplace(t, `target = open("data/target").read()
+shutil.rmtree("out", ignore_errors=True)
+os.mkdir("out")
+save(f"out/{target}", train(int(target)))
+save("results.csv", target, "a")
+`)
+	w.write(".gitignore", "data/\nout/\n*.csv\n")
+	w.write("data/target", "1")
+	w.write("results.csv", "0")
+	w.write("tuned.npz", "the user's")
+	w.train("--peers 2 --detach -o tuned.npz").finish(0)
+	w.start("logs", "--follow").finish(0)
+	w.start("stop").finish(0)
+	w.start("clean").finish(exitUsage, `has not been delivered`)
+	w.train("--peers 2 -o tuned.npz").finish(0, `^attached `, `the earlier tuned.npz is in .starling/replaced/`)
+	w.train("--peers 2").finish(0, `^done +run .* --fresh`)
+	w.checkFiles("out/1", "1.0 True", "results.csv", "01")
+
+	w.write("data/target", "2")
+	w.train("--peers 2").finish(0, `^changed +data/target, so a new run`, `has deleted are in .*: out/1$`)
+	w.train("--peers 2").finish(0, `^done `)
+	w.checkFiles("out/1", "", "out/2", "2.0 True", "results.csv", "012")
+}
+
+func TestRunLeavesNothingOnAHostSilently(t *testing.T) {
+	testkit.Process(t)
+	w := newQuickWorkplace(t, `assert not os.path.exists("data")
+save("logs/log", "new", "a")
+result = train(1)
+os.system("echo new > out/result; mkdir ../results; echo new > ../results/history")
+save(os.path.expanduser("~/scratch/scores"), result)
+`)
+	w.write(".gitignore", "data/\nout/\nlogs/\n")
+	for _, name := range []string{".env", "data/rows", "out/result", "logs/log", w.home("a") + "/scratch/other"} {
+		w.write(name, "old")
+	}
+	w.rented("--hosts a").finish(0, `^warning +these files may hold secrets.*: .env;`,
+		`^warning +\.\./results .* run fetch a --file \.\./results copies it`, `^warning +/\S+/scratch/scores .* stays on a`)
+	w.checkFiles("out/result", "new\n", "logs/log", "old", ".starling/files/a/logs/log", "new")
+
+	w.start("fetch", "--file", w.home("a")+"/scratch/other").finish(exitFailed, `is not inside the script's folder`)
+	w.start("clean").finish(exitUsage, `only a has \.\./results`)
+	w.start("fetch", "a", "--file", "../results").finish(0)
+	w.write(w.home("a")+".down", "")
+	w.start("clean").finish(exitFailed, `a: it does not answer`)
+	os.Remove(w.home("a") + ".down")
+	w.start("clean").finish(0, `^deleted .* of a$`)
+	if rest, _ := os.ReadDir(w.home("a") + "/.starling"); len(rest) != 1 || rest[0].Name() != "agents" {
+		t.Errorf("the host still has %v", rest)
+	}
+	w.checkFiles(".starling/files/a/outside/results/history", "new\n", ".starling/run.json", "")
+}
+
+func TestRunTrainsTheModelsOfACommandInOrder(t *testing.T) {
+	testkit.Process(t)
+	w := newQuickWorkplace(t, `stage = int(sys.argv[1])
+def hold(mesh, step):
+    if stage == 2 and step > 5 and os.path.exists(os.environ["HOLD"]):
+        print("held")
+        time.sleep(0.3)
+with open(f"stage-{stage}", "w") as file:
+    file.write(train(stage, size=1 + stage, each=hold))
+`)
+	w.write("job.sh", "set -e\nfor stage in 1 2 3; do "+w.python+" train.py $stage; done\n")
+	w.write(w.hold(), "")
+	launch := func() runCommand { return w.start("--peers=2", "--http=", "--", "sh", "job.sh") }
+	run := launch().await(`^training +model 2`).await(`\| held`)
+	run.Process.Signal(os.Interrupt)
+	run.finish(exitInterrupted)
+	os.Remove(w.hold())
+	launch().finish(0, `^resumed `, `^training +model 3`, `the same on all peers$`)
+	w.checkFiles("stage-1", "1.0 True", "stage-2", "2.0 True", "stage-3", "3.0 True")
+	w.checkTrained("model.safetensors")
+}
