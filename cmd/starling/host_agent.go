@@ -68,10 +68,7 @@ func (a *hostAgent) open(say notice.Printer) (err error) {
 		}
 	}
 	a.launched = a.configure
-	finished, _, _ := a.recorder.Training()
-	a.gate, err = sequence.Open(sequence.Config{
-		Finished: finished, Attaches: a.recorder.Attaches, Skips: a.recorder.Skips,
-	})
+	a.gate, err = a.recorder.OpenGate()
 	return err
 }
 

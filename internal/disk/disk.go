@@ -71,7 +71,12 @@ func Commit(file *os.File, path string, writeErr error) error {
 
 // HideFromGit makes Git, and the launcher's copy of a project, ignore all files in a folder.
 func HideFromGit(dir string) error {
-	return os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600)
+	const all = "*\n"
+	name := filepath.Join(dir, ".gitignore")
+	if text, _ := os.ReadFile(name); string(text) == all { // on a full disk, a write would empty it
+		return nil
+	}
+	return os.WriteFile(name, []byte(all), 0o600)
 }
 
 func inUse(err error) bool {

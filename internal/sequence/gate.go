@@ -26,8 +26,10 @@ const Variable = "STARLING_GATE"
 // Config configures a Gate.
 type Config struct {
 	Finished int // the number of trainings that an earlier agent has finished
-	// Attaches is called before a process attaches.
-	Attaches func()
+	// Known has the process of each of those, and perhaps that of the current training.
+	Known []Identity
+	// Attaches is called before a process attaches. The next agent needs known.
+	Attaches func(known []Identity)
 	// Skips is called before the process of a finished training exits.
 	Skips func() error
 }
@@ -52,14 +54,16 @@ type Gate struct {
 	mu       sync.Mutex
 	script   Script
 	finished int
-	toSkip   int     // the finished trainings that this start of the command has yet to pass
-	last     request // of the process that has last attached in this start; zero if none has
-	waiting  bool    // that process waits for the next node
+	known    []Identity // by training; only the goroutine of serve uses it
+	passed   int        // the finished trainings that this start of the command has passed
+	last     request    // of the process that has last attached in this start; zero if none has
+	waiting  bool       // that process waits for the next node
 }
 
 type request struct {
 	PID       int      `json:"pid"`
 	Arguments []string `json:"arguments"`
+	Variables []string `json:"variables"` // NAME=VALUE
 }
 
 type reply struct {
@@ -73,7 +77,7 @@ func Open(c Config) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Gate{config: c, dir: dir, finished: c.Finished, opened: make(chan bool, 1)}
+	g := &Gate{config: c, dir: dir, finished: c.Finished, known: c.Known, opened: make(chan bool, 1)}
 	if g.listener, err = net.ListenUnix("unix", &net.UnixAddr{Name: g.Socket(), Net: "unix"}); err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
@@ -109,7 +113,9 @@ func (g *Gate) serve() {
 
 var (
 	errConcurrent = errors.New("two processes of the command train at once: start them one after the other")
-	errEnded      = errors.New("the run has ended before this training of the command")
+	errUnknown    = errors.New("the command has started again with other arguments for a training that has finished: " +
+		"restore them, or begin a new run with --fresh")
+	errEnded = errors.New("the run has ended before this training of the command")
 )
 
 func (g *Gate) answer(r request) reply {
@@ -121,7 +127,7 @@ func (g *Gate) answer(r request) reply {
 	case v == advance && !<-g.opened:
 		err = errEnded
 	default:
-		g.config.Attaches()
+		g.config.Attaches(g.known)
 	}
 	if err != nil {
 		return reply{Error: err.Error()}
@@ -141,12 +147,20 @@ const (
 func (g *Gate) decide(r request) (verdict, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	id := identify(r)
+	if g.passed < g.finished { // the command may itself leave out a finished training
+		at := id.among(g.known[min(g.passed, len(g.known)):])
+		if at < 0 {
+			return attach, errUnknown
+		}
+		if g.passed += at; g.passed < g.finished {
+			g.passed++
+			return skip, nil
+		}
+	}
 	isUnfinished := !g.script.Completed()
 	v := attach
 	switch {
-	case g.toSkip > 0:
-		g.toSkip--
-		return skip, nil
 	case g.last.PID == 0 || g.last.PID == r.PID:
 	case isUnfinished && runs(g.last.PID):
 		return v, errConcurrent
@@ -156,9 +170,11 @@ func (g *Gate) decide(r request) (verdict, error) {
 	default:
 		v = advance
 		g.finished++
+		g.passed++
 		g.waiting = true
 	}
 	g.last = r
+	g.known = append(g.known[:min(g.finished, len(g.known))], id)
 	return v, nil
 }
 
@@ -172,7 +188,7 @@ func (g *Gate) Starting(s Script) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.script = s
-	g.toSkip = g.finished
+	g.passed = 0
 	g.last = request{}
 }
 

@@ -3,9 +3,13 @@
 package e2e
 
 import (
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
@@ -123,4 +127,36 @@ with open(f"stage-{stage}", "w") as file:
 	launch().finish(0, `^resumed `, `^training +model 3`, `the same on all peers$`)
 	w.checkFiles("stage-1", "1.0 True", "stage-2", "2.0 True", "stage-3", "3.0 True")
 	w.checkTrained("model.safetensors")
+}
+
+// Package delivery has the same property for drawn folders, with simulated kills.
+func TestRunCompletesAfterAKillInAnyStage(t *testing.T) {
+	testkit.Long(t)
+	for seed := range uint64(24) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			w := newQuickWorkplace(t, `save("history", train(1), "a")
+shutil.rmtree("out")
+os.mkdir("out")
+for i in range(200):
+    save(f"out/{i}", "new")
+`)
+			for _, name := range []string{"history", "out/0", "out/stale"} {
+				w.write(name, "old ")
+			}
+			random := rand.New(rand.NewPCG(seed, 78))
+			for range 2 {
+				line := []string{"project", "checked", "logs", "finished", "files"}[random.IntN(5)]
+				run := w.train("--peers 2").await("^(done|model|" + line + ") ")
+				time.Sleep(time.Duration(random.ExpFloat64() * float64(100*time.Millisecond)))
+				run.Process.Kill()
+				run.Wait()
+			}
+			w.train("--peers 2").finish(0)
+			w.checkFiles("history", "old 1.0 True", "out/0", "new", "out/199", "new", "out/stale", "", "model-2.safetensors", "")
+			w.checkTrained("model.safetensors")
+			if kept, _ := fs.Glob(os.DirFS(w.root), ".starling/replaced/*/out/*"); len(kept) != 2 {
+				t.Errorf("the backups are %q", kept)
+			}
+		})
+	}
 }

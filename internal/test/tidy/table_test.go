@@ -154,7 +154,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"cmd/starling/internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
 			"cmd/starling/internal/address", "internal/build", "internal/seed", "node/checkpoint", "observe",
-			"internal/environ", "internal/exitcode", "internal/notice", "consensus/protocol",
+			"internal/environ", "internal/exitcode", "internal/notice", "consensus/protocol", "internal/sequence",
 		},
 		others: []string{"github.com/libp2p/go-yamux/v5"},
 		why:    "a host runs its agent as a separate process, and knows nothing of the other hosts' state",

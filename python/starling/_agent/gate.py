@@ -18,11 +18,13 @@ def has_finished() -> bool:
     """Wait until this process may attach. Report whether its training has finished before the command restarted."""
     if not os.environ.get(VARIABLE):
         return False
+    variables = [f"{name}={value}" for name, value in os.environ.items()]
+    request = {"pid": os.getpid(), "arguments": list(map(str, sys.argv)), "variables": variables}
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(None)  # the script may have set a default, and the last model is being saved
             connection.connect(os.environ[VARIABLE])
-            connection.sendall(json.dumps({"pid": os.getpid(), "arguments": list(map(str, sys.argv))}).encode())
+            connection.sendall(json.dumps(request).encode())
             with connection.makefile("rb") as stream:
                 reply = json.loads(stream.readline())
     except (OSError, ValueError) as error:

@@ -8,11 +8,12 @@ from __future__ import annotations
 import os
 import sys
 from contextlib import suppress
+from importlib import import_module
 from typing import Any
 
 SAVE = "starling.save"  # the event for a path that a library writes without Python's open
 EVENTS = frozenset({"open", "os.mkdir", "os.rename", "shutil.rmtree", "sqlite3.connect", SAVE})
-MAX_NOTES = 100_000  # of one process
+MAX_REMEMBERED = 100_000  # beyond that, a pair may be noted again
 CACHE_NAMES = ("__pycache__", "site-packages", "torchinductor_", "torchelastic_", "pymp-")
 
 
@@ -39,21 +40,34 @@ class Writes:
             self._note("write", args[1] if event == "os.rename" else args[0])
 
     def _note(self, action: str, target: Any) -> None:
-        if not isinstance(target, (str, bytes, os.PathLike)) or len(self._noted) >= MAX_NOTES:
+        if not isinstance(target, (str, bytes, os.PathLike)):
             return
         path = os.path.abspath(os.fsdecode(target))
         if (action, path) in self._noted or path.startswith(self._folder):
             return
+        if len(self._noted) >= MAX_REMEMBERED:
+            self._noted.clear()
         self._noted.add((action, path))
+        self._unshare(path)
         path = os.path.realpath(path)
         if path.startswith(self._copy):
             path = path[len(self._copy) :]
-            if os.path.dirname(path) in self._lacking:
-                os.makedirs(self._copy + os.path.dirname(path), exist_ok=True)
+            needed = path if action == "clear" else os.path.dirname(path)
+            if needed in self._lacking:
+                os.makedirs(self._copy + needed, exist_ok=True)
         elif self._is_cache(path):
             return
         with open(self._folder + "writes", "ab", buffering=0) as file:
             file.write(os.fsencode(f"{action} {path}\0"))
+
+    def _unshare(self, path: str) -> None:
+        """Replace a link to the user's own version of a file by a copy. The launcher links large ignored files."""
+        if not path.startswith(self._copy) or not os.path.islink(path) or not os.path.isfile(path):
+            return
+        original = os.readlink(path)
+        if original.endswith(path[len(self._copy) - 1 :]):
+            os.remove(path)
+            import_module("shutil").copy(original, path)
 
     def _is_cache(self, path: str) -> bool:
         """Report whether a path outside the copy belongs to the system or to a library."""

@@ -44,14 +44,14 @@ func (l *Launcher) Clean(ctx context.Context, force bool) error {
 	l.inherit(rest, l.next())
 	l.inherit(rest, last)
 	rest.Left = nil
-	if err := l.save(rest); err != nil {
+	for _, name := range []string{inputsFile, backupDir, "logs", "paths.txt", path.Base(delivery.IncomingDir)} {
+		err = errors.Join(err, os.RemoveAll(l.path(name))) // first, because the disk may be too full for a record
+	}
+	if err := cmp.Or(l.unwritable(err), l.save(rest)); err != nil {
 		return err
 	}
-	own := []string{recordFile, inputsFile, backupDir, "logs", "paths.txt", path.Base(delivery.IncomingDir)}
-	for _, name := range own {
-		if err := os.RemoveAll(l.path(name)); err != nil {
-			return l.unwritable(err)
-		}
+	if err := os.RemoveAll(l.path(recordFile)); err != nil {
+		return err
 	}
 	err = l.deletePeers(ctx, rest, force)
 	for _, dir := range []string{delivery.BackupDir, delivery.AsideDir} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,7 +48,8 @@ type layout struct {
 	files        []project.File
 	unseen       []string // the project's files and folders whose content it lacks
 	folders      []string // see host.Job.Folders
-	linked       []string // the ignored folders that the script uses in place
+	linked       []string // the ignored files and folders for whose files it has links
+	shared       []string // the ignored folders that are links as a whole
 	ignoredBytes int64    // of the ignored files that it has
 }
 
@@ -90,35 +92,57 @@ func (s *startup) roomForIgnored() int64 {
 	return max(s.run.MaxSize, min(free/10, maxIgnored)/int64(len(peers)))
 }
 
-// layOut returns a copy with as many ignored files and folders as fit in room, the smallest first. They are copied and
-// not linked, because each peer would otherwise write to the user's own files.
+// layOut returns a copy with as many ignored files as fit in room, the smallest folders first. It has links to the
+// other data, unless room is 0. A copy is safer, because a peer may write through a link to the user's own file.
 func (s *startup) layOut(room int64) layout {
 	c := layout{files: slices.Clone(s.files.Files), unseen: slices.Clone(s.files.Excepted)}
 	isResult := func(f project.File) bool { return s.run.Produced[f.Path] != "" }
-	isOwn := func(f project.File) bool { return !f.Mode.IsDir() && !isResult(f) }
 	bySize := func(a, b project.Ignored) int { return cmp.Compare(a.Bytes, b.Bytes) }
 	for _, g := range slices.SortedStableFunc(slices.Values(s.files.Ignored), bySize) {
-		isOutput := g.HasCheckpoint() || slices.ContainsFunc(g.Files, isResult)
 		// A script that finds a checkpoint on only some hosts would resume on only those.
 		isWanted := room > 0 && (!g.HasCheckpoint() || !s.run.hasRemote())
-		fits := c.ignoredBytes+g.Bytes <= room && len(c.files)+len(g.Files) <= len(s.files.Files)+project.MaxFiles
+		isListable := len(c.files)+len(g.Files) <= len(s.files.Files)+project.MaxFiles
 		switch {
-		case isWanted && fits:
+		case isWanted && isListable && c.ignoredBytes+g.Bytes <= room:
 			c.files = append(c.files, g.Files...)
 			c.ignoredBytes += g.Bytes
-		case isWanted && !isOutput:
-			c.files = append(c.files, project.File{Path: g.Path, Mode: fs.ModeSymlink, Link: s.resolve(g.Path)})
-			c.linked = append(c.linked, g.String())
-		case !slices.ContainsFunc(g.Files, isOwn) && !isOutput: // it is empty here too
-			c.files = append(c.files, g.Folders()...)
+		case isWanted && isListable:
+			c.linkFiles(s.Root, g)
+		case isWanted && !g.IsOutput() && !slices.ContainsFunc(g.Files, isResult):
+			c.files = append(c.files, linkTo(s.Root, g.Path))
+			c.shared = append(c.shared, g.String())
 		default:
-			c.unseen = append(c.unseen, g.Path)
-			for _, f := range g.Folders() {
-				c.folders = append(c.folders, f.Path)
-			}
+			c.leaveOut(g)
 		}
 	}
 	return c
+}
+
+func linkTo(root, name string) project.File {
+	return project.File{Path: name, Mode: fs.ModeSymlink, Link: filepath.Join(root, name)}
+}
+
+// linkFiles adds real folders with links to the files. Python replaces such a link before it writes to the file.
+func (c *layout) linkFiles(root string, g project.Ignored) {
+	c.linked = append(c.linked, g.String())
+	for _, f := range g.Files {
+		if f.Mode.IsRegular() {
+			f = linkTo(root, f.Path)
+		}
+		c.files = append(c.files, f)
+	}
+}
+
+// leaveOut adds only the folders. Those that may hold data must not exist before the script has looked for them.
+func (c *layout) leaveOut(g project.Ignored) {
+	c.unseen = append(c.unseen, g.Path)
+	if g.IsOutput() {
+		c.files = append(c.files, g.Folders()...)
+		return
+	}
+	for _, f := range g.Folders() {
+		c.folders = append(c.folders, f.Path)
+	}
 }
 
 // describeCopies says what the peers get, before they get it.
@@ -145,8 +169,12 @@ func (s *startup) describeCopies() {
 			"script reads them: %s", abridge(s.files.Excepted))
 	}
 	if len(s.here.linked) > 0 {
-		s.Say("warning", "the peers on this machine use %s in place, so no copy is kept of what the script changes there; "+
-			"raise --max-size to give each a copy", abridge(s.here.linked))
+		s.Say("note", "the peers on this machine get links to the files of %s; raise --max-size to give them copies if a "+
+			"program other than Python overwrites those", abridge(s.here.linked))
+	}
+	if len(s.here.shared) > 0 {
+		s.Say("warning", "%s has too many files to copy, so the peers on this machine use it in place, and no copy is "+
+			"kept of what the script changes there", abridge(s.here.shared))
 	}
 	if secrets := s.files.Secrets(); len(secrets) > 0 && s.run.copiesLeave() {
 		s.Say("warning", "these files may hold secrets, and go to the hosts: %s; list them in %s to keep them here, and "+

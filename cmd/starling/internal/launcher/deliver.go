@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
-	"slices"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/delivery"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
@@ -23,11 +21,11 @@ func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wante
 	if err := cmp.Or(l.checkOutput(want.Output), l.completeDelivery(ctx)); err != nil {
 		return err
 	}
-	sources := succeeded(views)
-	if len(sources) == 0 || len(views) < len(r.Peers) {
+	finished := succeeded(views)
+	if len(finished) == 0 || len(views) < len(r.Peers) {
 		return l.Fetch(ctx, r, views, want)
 	}
-	from := sources[0]
+	from := finished[0]
 	files := func() error { return l.returnFiles(ctx, r, views) }
 	model := func() error { return l.Fetch(ctx, r, views, want) }
 	steps := []func() error{files, model} // the model takes a name that the files have left free
@@ -114,10 +112,7 @@ func (l *Launcher) returnFiles(ctx context.Context, r *Run, views []View) error 
 func (l *Launcher) commitFiles(ctx context.Context, r *Run, views []View) error {
 	finished := succeeded(views)
 	from := finished[0]
-	sources := slices.DeleteFunc(slices.Clone(finished), func(v View) bool {
-		wroteAlone := v.Role.Speaks && !from.Role.Speaks && v.Peer.Folder == ""
-		return v.Peer.Name != from.Peer.Name && !wroteAlone
-	})
+	sources := l.sources(ctx, r, views)
 	items, err := l.listResults(ctx, r, sources)
 	if err != nil {
 		return err
@@ -143,32 +138,6 @@ func (l *Launcher) commitFiles(ctx context.Context, r *Run, views []View) error 
 		returned[v.returnKey()] = v.Saved.Steps
 	}
 	return t.Commit(returned)
-}
-
-// listResults returns the results of the first source, and what only a later one has written. That is the speaker,
-// which has missed a part of the run.
-func (l *Launcher) listResults(ctx context.Context, r *Run, sources []View) (items []delivery.Item, err error) {
-	known := map[string]bool{}
-	for n, v := range sources {
-		var results []host.Result
-		if err := l.with(ctx, r, v.Peer, func(s *session) (err error) {
-			results, err = s.Results()
-			return err
-		}); err != nil {
-			return nil, err
-		}
-		for _, result := range results {
-			isHere := result.Kind == host.Outside && v.Peer.local() && filepath.IsAbs(result.Path)
-			adds := result.Kind == host.Outside || result.Kind == host.Written && !known[result.Path]
-			if !isHere && (n == 0 || adds) {
-				items = append(items, delivery.Item{Result: result, Peer: v.Peer.Name})
-			}
-		}
-		for _, result := range results {
-			known[result.Path] = true
-		}
-	}
-	return items, nil
 }
 
 // completeDelivery waits for another command's delivery, and completes one that was interrupted after its commit.

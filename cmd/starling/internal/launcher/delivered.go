@@ -25,7 +25,7 @@ var fates = []struct {
 }{
 	{delivery.Replaced, "note", "the files that were replaced are in BACKUPS"},
 	{delivery.Deleted, "note", "the files that the script has deleted are in BACKUPS"},
-	{delivery.Earlier, "note", "the script has replaced files after a restart; the earlier ones are"},
+	{delivery.Earlier, "note", "the files that the script had written before a restart are"},
 	{delivery.Untrained, "warning", "a start without any training replaces no result, so its files are"},
 	{delivery.ReplacedUnseen, "warning", "ignored files that the script could not read were replaced, and are in BACKUPS"},
 	{delivery.Stale, "warning", "ignored files from before this run stay among its results"},
@@ -36,7 +36,7 @@ var fates = []struct {
 			"in " + project.IgnoreFile + " copies one); the script's are",
 	},
 	{delivery.Blocked, "warning", "a link or another file is in the way here, so the script's files are"},
-	{delivery.Refused, "warning", "paths or links that leave the project folder, or would replace a file, were refused"},
+	{delivery.Refused, "warning", "invalid names, and links that leave the project or replace a file, stay on the host"},
 }
 
 func (l *Launcher) reportFiles(j *delivery.Journal) {

@@ -19,7 +19,7 @@ import (
 func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 	views := make([]View, len(peers))
 	_ = each(peers, func(p Peer) error {
-		v := &views[slices.Index(names(peers), p.Name)]
+		v := &views[slices.IndexFunc(peers, p.hasFolderOf)]
 		v.Peer, v.Seen = p, true
 		v.Err = l.with(ctx, r, p, func(s *session) (err error) {
 			v.Status, err = s.Status(host.NoOutput)

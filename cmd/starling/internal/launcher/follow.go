@@ -38,7 +38,7 @@ type View struct {
 	total     uint64          // the step at which its run ends, as last reported; 0: unknown
 	loadTime  time.Duration   // for which the launcher has seen it load
 	summary   []notice.Notice // what its agent has said of the run at its end
-	refusal   string          // why its agent has refused another peer of the run, or was refused
+	refusal   string          // why it and another peer of the run refuse each other; empty once it trains or ends
 	wasEnding bool            // that was its activity when its agent last answered
 }
 
@@ -52,6 +52,9 @@ func (v *View) record(status host.Status, asked time.Time) {
 	v.Answered = status.State != nil || v.Answered && sameAgent
 	if status.State != nil && status.State.Progress != nil {
 		v.total = cmp.Or(status.State.Progress.Total, v.total)
+	}
+	if status.State != nil && status.State.StepTime > 0 || status.Phase != host.Running {
+		v.refusal = ""
 	}
 	v.Status = status
 	v.Seen = true
@@ -113,10 +116,10 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 			cancel()
 			watchers.Wait()
 			return views, f.abandon(ctx, r, views)
-		case mutualRefusal(views) != nil:
+		case mutualRefusal(r, views) != nil:
 			cancel()
 			watchers.Wait()
-			return views, errors.Join(mutualRefusal(views), l.Stop(ctx, r))
+			return views, errors.Join(mutualRefusal(r, views), l.Stop(ctx, r))
 		default:
 			f.waiting.update(views, stopped)
 			if f.waiting.over() && f.waiting.holdup != beginning {
@@ -203,29 +206,9 @@ func (f *follower) abandon(ctx context.Context, r *Run, views []View) error {
 	return errors.Join(failure(views), f.adviseOnUnseen(r, views), err)
 }
 
-// mutualRefusal returns an error if the run cannot begin because its peers refuse each other.
-func mutualRefusal(views []View) error {
-	waiting := doing(views, ready)
-	at := slices.IndexFunc(waiting, func(v View) bool { return v.refusal != "" && !v.hasNeighbour() })
-	if at < 0 || len(waiting) < len(views) {
-		return nil
-	}
-	return fmt.Errorf("%w, because they refuse each other\n%s: %s", ErrFailed, waiting[at].Peer.Name, waiting[at].refusal)
-}
-
-// releaseLate lets a ready peer train alone if the others have gone on to the command's next training.
-func (f *follower) releaseLate(ctx context.Context, r *Run, views []View) {
-	for _, v := range doing(views, ready) {
-		isAhead := func(other View) bool { return other.Attendance.Training > v.Attendance.Training }
-		if v.MinPeers != 1 && slices.ContainsFunc(views, isAhead) {
-			_ = f.with(ctx, r, v.Peer, func(s *session) error { return s.SetMinPeers(1) }) // the next poll tries again
-		}
-	}
-}
-
 // attend says for whom the launcher waits, and does what need not wait for them any longer.
 func (f *follower) attend(ctx context.Context, r *Run, views []View) {
-	f.releaseLate(ctx, r, views)
+	f.releaseLonely(ctx, r, views)
 	for _, w := range f.waiting.news() {
 		switch {
 		case len(doing(views, unreachable)) == len(views):

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -48,7 +49,7 @@ const maxHashed = 1 << 20
 
 // readInputs describes the project as it is now. files is nil if no peer gets a copy.
 func (l *Launcher) readInputs(s Settings, files *project.List) *inputs {
-	in := &inputs{Versions: l.outsideVersions(s.Command), Settings: map[string]string{}}
+	in := &inputs{Versions: map[string]string{}, Settings: map[string]string{}}
 	for flag, pairs := range map[string][]string{"--env ": s.Env, "--set ": s.Set} {
 		for _, pair := range pairs {
 			if name, value, _ := strings.Cut(pair, "="); !strings.HasPrefix(name, "train.stop") { // a run may be extended
@@ -56,12 +57,17 @@ func (l *Launcher) readInputs(s Settings, files *project.List) *inputs {
 			}
 		}
 	}
+	for _, name := range project.NamedOutside(l.Root, s.Command) {
+		in.Versions[name] = versionBelow(name)
+	}
 	if files == nil {
 		return in
 	}
 	add := func(f project.File, hashed bool) {
 		switch {
 		case f.Mode.IsDir() || isOwnOutput(l.resolve(f.Path)):
+		case filepath.IsAbs(f.Link):
+			in.Versions[f.Path] = f.Link + versionBelow(f.Link)
 		case hashed && f.Link == "":
 			in.Versions[f.Path] = host.HashOf(l.resolve(f.Path), f.Size)
 		default:
@@ -82,20 +88,16 @@ func (l *Launcher) readInputs(s Settings, files *project.List) *inputs {
 	return in
 }
 
-// outsideVersions has one version for the first files of each path outside the project that a command names.
-func (l *Launcher) outsideVersions(command []string) map[string]string {
-	versions := map[string]string{}
-	for _, name := range project.NamedOutside(l.Root, command) {
-		sum, count := sha256.New(), 0
-		for f := range project.Below(name) {
-			if count++; count > project.MaxFiles {
-				break
-			}
-			fmt.Fprintln(sum, f)
+// versionBelow returns one version for the first files at or below a path.
+func versionBelow(name string) string {
+	sum, count := sha256.New(), 0
+	for f := range project.Below(name) {
+		if count++; count > project.MaxFiles {
+			break
 		}
-		versions[name] = hex.EncodeToString(sum.Sum(nil))
+		fmt.Fprintln(sum, f)
 	}
-	return versions
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // ownOutputs has the files to which the user has redirected this command.

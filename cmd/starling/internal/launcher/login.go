@@ -58,11 +58,8 @@ const maxLogins = 8
 // logins has a semaphore for each server at which logins begin.
 var logins sync.Map
 
-// inTurn calls login when the first server on the way to a destination has room for it.
-func (r *Run) inTurn(ctx context.Context, destination string, login func() error) error {
-	if destination == Local {
-		return login()
-	}
+// turnsAt returns the semaphore of the first server on the way to a destination.
+func (r *Run) turnsAt(ctx context.Context, destination string) chan struct{} {
 	settings := r.sshSettings(ctx, destination)
 	jump, _, _ := strings.Cut(settings["proxyjump"], ",")
 	server := cmp.Or(jump, settings["hostname"]+":"+settings["port"])
@@ -71,6 +68,15 @@ func (r *Run) inTurn(ctx context.Context, destination string, login func() error
 	}
 	value, _ := logins.LoadOrStore(server, make(chan struct{}, maxLogins))
 	turns, _ := value.(chan struct{})
+	return turns
+}
+
+// inTurn calls login when that server has room for it.
+func (r *Run) inTurn(ctx context.Context, destination string, login func() error) error {
+	if destination == Local {
+		return login()
+	}
+	turns := r.turnsAt(ctx, destination)
 	select {
 	case turns <- struct{}{}:
 		defer func() { <-turns }()

@@ -87,14 +87,13 @@ func (l *Launcher) inherit(r, earlier *Run) {
 }
 
 // distinct returns the first peer for each folder.
-func distinct(peers []Peer) []Peer {
-	var all Run
+func distinct(peers []Peer) (first []Peer) {
 	for _, p := range peers {
-		if all.find(p) < 0 {
-			all.Peers = append(all.Peers, p)
+		if !slices.ContainsFunc(first, p.hasFolderOf) {
+			first = append(first, p)
 		}
 	}
-	return all.Peers
+	return first
 }
 
 // resume makes a new record continue the last run.

@@ -152,14 +152,9 @@ func (p Peer) isBeside(other Peer) bool {
 }
 
 // find returns the index of the peer that has the same folder as p, or -1.
-func (r *Run) find(p Peer) int {
-	for i, own := range r.Peers {
-		if own.Name == p.Name && own.isBeside(p) {
-			return i
-		}
-	}
-	return -1
-}
+func (r *Run) find(p Peer) int { return slices.IndexFunc(r.Peers, p.hasFolderOf) }
+
+func (p Peer) hasFolderOf(other Peer) bool { return p.Name == other.Name && p.isBeside(other) }
 
 // Peer returns the peer with a name.
 func (r *Run) Peer(name string) (Peer, error) { return findPeer(r.Peers, name) }

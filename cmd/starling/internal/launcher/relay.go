@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/notice"
-	"github.com/starling-ml/starling/wire"
 )
 
 // keptLines is the length of View.LastLines.
@@ -53,11 +52,4 @@ func (w *watcher) print(status host.Status) {
 	if s := status.State; s != nil && s.Warning != "" && (status.DiskFull || status.Next.Notices == 0) {
 		w.report(name, notice.Notice{Kind: notice.Warning, Text: s.Warning})
 	}
-}
-
-// isMismatch reports whether a notice says that another peer of the run has another model or other settings.
-func (w *watcher) isMismatch(n notice.Notice) bool {
-	who, rest, _ := strings.Cut(n.Text, ": ")
-	return n.Kind == notice.Refusal && strings.HasPrefix(rest, string(wire.Schema)+": ") &&
-		slices.ContainsFunc(w.run.Peers, func(p Peer) bool { return who == p.Name || who == p.Endpoint.ID })
 }

@@ -2,8 +2,12 @@ package launcher
 
 import (
 	"cmp"
+	"context"
+	"path/filepath"
+	"regexp"
 	"slices"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/delivery"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 )
 
@@ -91,4 +95,60 @@ func sharing(views []View, v View) (names []string) {
 		}
 	}
 	return names
+}
+
+// sources returns the peers whose files come back. The first has the results. The speaker follows, because it may have
+// written more. If the first has joined late, so does a peer that has the files from before.
+func (l *Launcher) sources(ctx context.Context, r *Run, views []View) []View {
+	finished := succeeded(views)
+	sources := []View{finished[0]}
+	if at := slices.IndexFunc(finished, func(v View) bool { return v.Role.Speaks }); at > 0 {
+		sources = append(sources, finished[at])
+	}
+	if finished[0].absence() == joinedLate {
+		former := slices.DeleteFunc(slices.Clone(r.Former), func(p Peer) bool {
+			return p.Endpoint.ID == "" || slices.Contains(names(r.Peers), p.Name)
+		})
+		left := doing(slices.Concat(views, l.Survey(ctx, r, former)),
+			Activity(host.Stopped), Activity(host.Failed), Activity(host.Interrupted))
+		if ranked := rank(left); len(ranked) > 0 {
+			sources = append(sources, ranked[0])
+		}
+	}
+	return slices.DeleteFunc(sources, func(v View) bool { return v.Peer.Folder != "" })
+}
+
+var digits = regexp.MustCompile(`\d+`)
+
+// listResults returns what the sources deliver.
+func (l *Launcher) listResults(ctx context.Context, r *Run, sources []View) (items []delivery.Item, err error) {
+	series := map[string]bool{} // the first one's paths without their numbers, since each peer saves at its own steps
+	for n, v := range sources {
+		var results []host.Result
+		if err := l.with(ctx, r, v.Peer, func(s *session) (err error) {
+			results, err = s.Results()
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		for _, result := range results {
+			item := delivery.Item{Result: result, Peer: v.Peer.Name, Retired: n > 0 && v.Phase != host.Finished}
+			item.Prevails = item.Prevails && n == 0
+			wanted, key := true, digits.ReplaceAllString(item.Path, "0")
+			switch {
+			case item.Kind == host.Outside:
+				wanted = !v.Peer.local() || !filepath.IsAbs(item.Path) // or else it is where the script has put it
+			case n == 0:
+				series[key] = true
+			case item.Retired:
+				wanted = item.Kind == host.Written && item.Mode.IsRegular()
+			default:
+				wanted = item.Kind == host.Written && !series[key]
+			}
+			if wanted {
+				items = append(items, item)
+			}
+		}
+	}
+	return items, nil
 }

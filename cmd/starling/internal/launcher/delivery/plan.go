@@ -58,7 +58,7 @@ func (p *planner) survey() {
 			p.cleared[i.Path] = true
 		case i.Prevails:
 			p.outdated[i.Path] = true
-		case i.Kind == host.Written && i.Before == "":
+		case i.Kind == host.Written && !i.isEarlier():
 			p.written[i.Path] = true
 			for dir := range parents(i.Path) {
 				p.written[dir] = true
@@ -83,12 +83,12 @@ func (p *planner) plan(i Item) error {
 		return p.planLink(i)
 	case i.Size > p.MaxFile:
 		p.report.Left = append(p.report.Left, i)
-		if i.Before == "" && p.fateOf(i).replaces() { // the old version would pass for a result
+		if !i.isEarlier() && p.fateOf(i).replaces() { // the old version would pass for a result
 			p.vacate(i.Path, Replaced)
 		}
-	case i.Before != "" && !i.Prevails:
+	case i.isEarlier() && !i.Prevails:
 		p.putAside(i, Earlier)
-	case i.Before == "" && p.outdated[i.Path]:
+	case !i.isEarlier() && p.outdated[i.Path]:
 		p.putAside(i, Untrained)
 	default:
 		p.planFile(i)
@@ -126,7 +126,7 @@ func (p *planner) fateOf(i Item) Fate {
 		return Untrained
 	case isExported && p.KeepsExported:
 		return Blocked
-	case isExported, wasCopied && isOriginal(info, i.Was):
+	case isExported, wasCopied && p.isOriginal(info, i.Was):
 		return Replaced
 	case info.Mode().Type() != i.Mode.Type():
 		return Blocked
@@ -141,7 +141,10 @@ func (p *planner) fateOf(i Item) Fate {
 }
 
 // isOriginal reports whether a local file is still the one that was copied.
-func isOriginal(info fs.FileInfo, was project.File) bool {
+func (p *planner) isOriginal(info fs.FileInfo, was project.File) bool {
+	if wasLinked := was.Link == p.path(was.Path); wasLinked {
+		return info.Mode().IsRegular() && !info.ModTime().After(p.Began)
+	}
 	if !was.Mode.IsRegular() {
 		return info.Mode().Type() == was.Mode.Type()
 	}
@@ -212,7 +215,7 @@ func (p *planner) planDeletion(i Item) {
 	info, err := os.Lstat(p.path(i.Path))
 	switch {
 	case err != nil || p.isBlocked(i.Path) || p.outdated[i.Path]:
-	case !isOriginal(info, i.Was):
+	case !p.isOriginal(info, i.Was):
 		p.report.add(Undeleted, i.Path)
 	case info.IsDir():
 		p.journal.OldFolders = append(p.journal.OldFolders, i.Path)

@@ -60,7 +60,12 @@ type Rules struct {
 type Item struct {
 	host.Result
 	Peer string `json:"peer"`
+	// Retired says that the peer has left the run before its end.
+	Retired bool `json:"retired,omitempty"`
 }
+
+// isEarlier reports whether the item is from before a restart.
+func (i Item) isEarlier() bool { return i.Before != "" || i.Retired }
 
 // staged returns the path of the item's download. It differs for each version of a file.
 func (i Item) staged() string {
@@ -82,14 +87,14 @@ func Begin(folder Folder, rules Rules, items []Item) (*Transaction, error) {
 	t := &Transaction{Folder: folder, Rules: rules, report: Report{Paths: map[Fate][]string{}}}
 	leaves := map[string]bool{} // no path may lead through these
 	for _, i := range items {
-		leaves[i.Path] = leaves[i.Path] || i.Kind == host.Written && i.Before == "" && !i.Mode.IsDir()
+		leaves[i.Path] = leaves[i.Path] || i.Kind == host.Written && !i.isEarlier() && !i.Mode.IsDir()
 	}
 	for _, i := range items {
 		switch {
 		case i.Kind == host.Outside || i.Kind == host.Crowded:
 			t.report.Left = append(t.report.Left, i)
 		case i.Link != "" && path.Base(i.Path) == "debug-core.log": // wandb links each run to a log in the host's cache
-		case !isValid(i) || i.Before == "" && isBelow(i.Path, leaves):
+		case !isValid(i) || !i.isEarlier() && isBelow(i.Path, leaves):
 			if i.Kind == host.Written {
 				t.report.add(Refused, i.Path)
 			}
@@ -114,10 +119,11 @@ func isValid(i Item) bool {
 	return i.Kind != host.Written || i.Mode.IsDir() || i.Mode.IsRegular()
 }
 
+// isReturnable also refuses a name that was not UTF-8 on the host, which has lost its bytes in JSON.
 func isReturnable(name string) bool {
 	const longest = 255 // bytes in a file's name
 	tooLong := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > longest })
-	isPath := fs.ValidPath(name) && name != "." && !strings.ContainsRune(name, 0) && !tooLong
+	isPath := fs.ValidPath(name) && name != "." && !strings.ContainsAny(name, "\x00\ufffd") && !tooLong
 	return isPath && filepath.IsLocal(name) && !project.IsReserved(name)
 }
 
@@ -145,10 +151,9 @@ func (t *Transaction) Download(peer string, from *host.Client) error {
 			return fmt.Errorf("the host sends %d files in place of %d", len(d.Files), len(missing))
 		}
 		for n, f := range missing {
-			if d.Files[n].Size != f.Size {
-				return fmt.Errorf("%s has changed on the host: end the program that writes it", f.Path)
-			}
-			if err := t.store(Item{f, peer}.staged(), f.File, content); err != nil {
+			staged := Item{Result: f, Peer: peer}.staged()
+			f.Size = d.Files[n].Size // a logger may have outlived the script
+			if err := t.store(staged, f.File, content); err != nil {
 				return fmt.Errorf("download %s: %w", f.Path, err)
 			}
 		}

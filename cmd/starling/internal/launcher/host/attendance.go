@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -90,8 +91,17 @@ func (r *Recorder) BeforeScript() error {
 	}))
 }
 
-// Attaches records that a process of the script is about to attach, and creates Job.Folders.
-func (r *Recorder) Attaches() {
+// OpenGate opens the gate for the command's processes.
+func (r *Recorder) OpenGate() (*sequence.Gate, error) {
+	c := sequence.Config{Attaches: r.attaches, Skips: r.place.putBack}
+	c.Finished, _, _ = r.Training()
+	_ = readJSON(r.place.runDir().path(processesFile), &c.Known) // the gate refuses a process that it should know
+	return sequence.Open(c)
+}
+
+// attaches records that a process of the script is about to attach, and creates Job.Folders.
+func (r *Recorder) attaches(known []sequence.Identity) {
+	_ = writeJSON(r.place.runDir().path(processesFile), known) // see Status.DiskFull
 	text, _ := os.ReadFile(r.place.runDir().path(foldersFile)) // the script reports a folder that it misses
 	for name := range strings.SplitSeq(string(text), "\x00") {
 		if filepath.IsLocal(name) {
@@ -110,9 +120,6 @@ func (r *Recorder) Trains(position uint64) {
 		}
 	})
 }
-
-// Skips restores the files of a finished training, which its process may have cleared after a restart of the command.
-func (r *Recorder) Skips() error { return r.place.putBack() }
 
 // Advance records that the next training begins.
 func (r *Recorder) Advance() error { return r.update(func(a *Attendance) { a.Training++ }) }

@@ -104,7 +104,8 @@ func (p Place) replaced() (results []Result) {
 	return results
 }
 
-// putBack restores the files that the script has deleted or shortened since its restart.
+// putBack restores the files that the script has deleted or shortened since its restart. The process of a finished
+// training may have cleared its output before it learns that it must exit.
 func (p Place) putBack() error {
 	kept := p.runDir().preserved()
 	decided := map[string]bool{}

@@ -127,4 +127,5 @@ const (
 	writesFile     = "writes"         // an action, a space, a path and a NUL for each of the script's writes
 	foldersFile    = "folders"        // Job.Folders, separated by NUL
 	attendanceFile = "attendance.json"
+	processesFile  = "processes.json" // sequence.Config.Known
 )

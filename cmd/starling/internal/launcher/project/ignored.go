@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -49,6 +50,13 @@ func (g Ignored) Folders() (folders []File) {
 
 // HasCheckpoint reports whether it holds a checkpoint of a trainer.
 func (g Ignored) HasCheckpoint() bool { return slices.ContainsFunc(g.Files, inCheckpoint) }
+
+var outputName = regexp.MustCompile(`(?i)(^|[/_-])(out|outputs?|logs?|results?|runs|checkpoints?|ckpts?)$`)
+
+// IsOutput reports whether it has no files, or is a folder of results by its name or its checkpoints.
+func (g Ignored) IsOutput() bool {
+	return len(g.Folders()) == len(g.Files) || outputName.MatchString(g.Path) || g.HasCheckpoint()
+}
 
 func inCheckpoint(f File) bool {
 	return strings.Contains("/"+f.Path, "/checkpoint-") || path.Ext(f.Path) == ".ckpt"
