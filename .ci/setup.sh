@@ -12,7 +12,7 @@ TYPESCRIPT=5.9.3
 TORCH=2.14
 LIBRARIES=(
   'accelerate==1.16.*' 'datasets==5.2.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.20.*'
-  'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest pytest-xdist tensorboard
+  'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest pytest-xdist tensorboard uv
   'opacus==1.6.*' 'ipykernel==7.4.*' 'jupyter_client==8.10.*' 'schedulefree==1.4.*'
   'wandb==0.32.*' 'mlflow-skinny==3.19.*'
   'jax==0.12.*; python_version >= "3.12"' 'jax; python_version < "3.12"'

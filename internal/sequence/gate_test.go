@@ -20,17 +20,17 @@ func TestWhichTrainingAProcessBelongsTo(t *testing.T) {
 	// A word is the argument of a process, with a variable after a slash. ! marks a process that fails, & one that still
 	// runs, and | a restart of the command.
 	for processes, want := range map[string]string{
-		"a b b":              "attach advance advance",
-		"a! a b":             "attach attach advance",
-		"a! b":               "attach advance",
-		"a& b":               "attach refuse",
-		"a! | b":             "attach attach",
-		"a b! | a b c":       "attach advance skip attach advance",
-		"a b! | a edited":    "attach advance skip attach",
-		"a b! | b c":         "attach advance attach advance",
-		"a b! | edited":      "attach advance refuse",
-		"a/1 a/2! | a/2":     "attach advance attach",
-		"a/1 a/2! | a/3 a/4": "attach advance skip attach",
+		"a b b":              "attach, advance, advance",
+		"a! a b":             "attach, attach, advance",
+		"a! b":               "attach, advance",
+		"a& b":               "attach, refuse",
+		"a! | b":             "attach, attach",
+		"a b! | a b c":       "attach, advance, skip, attach, advance",
+		"a b! | a edited":    "attach, advance, skip, attach",
+		"a b! | b c":         "attach, advance, attach, advance",
+		"a b! | edited":      "attach, advance, refuse",
+		"a/1 a/2! | a/2":     "attach, advance, attach",
+		"a/1 a/2! | a/3 a/4": "attach, advance, skip, attach",
 	} {
 		g, s := &Gate{}, &script{}
 		g.Starting(s)
@@ -52,7 +52,7 @@ func TestWhichTrainingAProcessBelongsTo(t *testing.T) {
 			}
 			s.completed = !strings.ContainsAny(word, "!&")
 		}
-		if strings.Join(got, " ") != want {
+		if strings.Join(got, ", ") != want {
 			t.Errorf("%s: got %s, want %s", processes, got, want)
 		}
 	}

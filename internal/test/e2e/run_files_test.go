@@ -121,6 +121,7 @@ with open(f"stage-{stage}", "w") as file:
 	w.write(w.hold(), "")
 	launch := func() runCommand { return w.start("--peers=2", "--http=", "--", "sh", "job.sh") }
 	run := launch().await(`^training +model 2`).await(`\| held`)
+	w.start("add", "--peers=1").finish(exitUsage, `peer-3 cannot join`)
 	run.Process.Signal(os.Interrupt)
 	run.finish(exitInterrupted)
 	os.Remove(w.hold())

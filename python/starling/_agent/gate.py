@@ -1,6 +1,6 @@
 """Asks the agent of starling run which training of the command this process is.
 
-docs/reference/STAGES.md has the rules.
+docs/reference/LAUNCHER.md has the rules.
 """
 
 from __future__ import annotations

@@ -111,6 +111,9 @@ func (l *Launcher) deletePeers(ctx context.Context, r *Run, forget bool) error {
 			r.Former = append(r.Former, *m.Peer)
 		}
 	}
+	if len(all) == 0 {
+		l.Say("note", "no host has files of this project")
+	}
 	if len(deleted) > 0 {
 		l.Say("deleted", "the copies of the project, the checkpoints and the logs of %s", abridge(deleted))
 	}

@@ -3,6 +3,7 @@ package launcher
 // This file reaches the hosts of a start, and decides which peers to start.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ func (s *startup) connect(ctx context.Context) error {
 	if len(s.idle) < len(s.all) {
 		s.run.saved = host.Saved{}
 	}
-	return errors.Join(errs...)
+	return cmp.Or(errors.Join(errs...), s.checkJoinable())
 }
 
 // dropDeadAdditions removes the added peers that do not answer, since the user cannot remove them from the command.

@@ -144,7 +144,7 @@ func (l *Launcher) commitFiles(ctx context.Context, r *Run, views []View) error 
 func (l *Launcher) completeDelivery(ctx context.Context) error {
 	r, err := l.Load()
 	if err != nil {
-		return nil //nolint:nilerr // the caller reads the record too
+		return nil // the caller reads the record too
 	}
 	unlock, err := l.lockOutput(ctx, r)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/wire"
 )
@@ -32,17 +33,35 @@ func mutualRefusal(r *Run, views []View) error {
 	return fmt.Errorf("%w, because they refuse each other\n%s: %s", ErrFailed, views[at].Peer.Name, views[at].refusal)
 }
 
-// releaseLonely stops a ready peer that the training ones refuse. It lets one train alone if the others have gone on to
-// the command's next training. After a failure, the next poll tries again.
+// releaseLonely ends the wait of a ready peer that the training ones refuse, or that they have left behind in an
+// earlier training of the command. After a failure, the next poll tries again.
 func (f *follower) releaseLonely(ctx context.Context, r *Run, views []View) {
 	for _, v := range doing(views, ready) {
-		isAhead := func(other View) bool { return other.Attendance.Training > v.Attendance.Training }
+		stop := func(cause string) {
+			f.report(v.Peer.Name, notice.Notice{Kind: notice.Warning, Text: "the run continues without it", Cause: cause})
+			_ = f.with(ctx, r, v.Peer, func(s *session) error { return s.Stop() })
+		}
+		current := v.Attendance.Training
+		isBehind := slices.ContainsFunc(views, func(other View) bool { return other.Attendance.Training > current })
+		hasModel := v.Saved.Final != nil && v.Saved.Training == current
 		switch {
 		case v.refusal != "" && !v.hasNeighbour() && len(doing(views, training)) > 0:
-			f.report(v.Peer.Name, notice.Notice{Kind: notice.Warning, Text: "the run continues without it", Cause: v.refusal})
-			_ = f.with(ctx, r, v.Peer, func(s *session) error { return s.Stop() })
-		case v.MinPeers != 1 && slices.ContainsFunc(views, isAhead):
+			stop(v.refusal)
+		case isBehind && !hasModel: // alone it would train another model, and publish that
+			stop("the others have finished a model of the command that it lacks")
+		case isBehind && v.MinPeers != 1:
 			_ = f.with(ctx, r, v.Peer, func(s *session) error { return s.SetMinPeers(1) })
 		}
 	}
+}
+
+// checkJoinable refuses a new peer once the command is past its first training, whose files only the others have.
+func (s *startup) checkJoinable() error {
+	isPastFirst := slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Attendance.Training > 0 })
+	at := slices.IndexFunc(s.idle, func(m *member) bool { return m.Endpoint.ID == "" && m.status.Phase == host.Absent })
+	if !isPastFirst || at < 0 {
+		return nil
+	}
+	return fmt.Errorf("%s cannot join, because the command has finished its first model: leave it out until the next run",
+		s.idle[at].Name)
 }

@@ -51,6 +51,9 @@ func (r *Run) startedBefore() bool {
 
 // beginDelivery records that the run has a result.
 func (l *Launcher) beginDelivery(r *Run) error {
+	if r.Stage == Delivering {
+		return nil
+	}
 	return l.update(r, func(r *Run) {
 		if r.Stage != Done {
 			r.Stage = Delivering
