@@ -130,6 +130,24 @@ with open(f"stage-{stage}", "w") as file:
 	w.checkTrained("model.safetensors")
 }
 
+func TestRunDeliversTheFilesOfAScriptThatHasNotRestarted(t *testing.T) {
+	testkit.Process(t)
+	w := newQuickWorkplace(t, `def crash_once(mesh, step):
+    if step > 5 and os.path.exists(os.environ["HOLD"]):
+        time.sleep(0.3)
+        if mesh.name == "peer-1" and not os.path.exists("crashed"):
+            save("crashed", "once")
+            raise MemoryError
+        if mesh.name == "peer-1":
+            os.remove(os.environ["HOLD"])
+train(1, each=crash_once)
+save("snapshot-" + os.getcwd().split("/")[-2], "saved")
+`)
+	w.write(w.hold(), "")
+	w.train("--peers 2").finish(0, `^files .* from .*peer-2`)
+	w.checkFiles("snapshot-peer-2", "saved", "snapshot-peer-1", "")
+}
+
 // Package delivery has the same property for drawn folders, with simulated kills.
 func TestRunCompletesAfterAKillInAnyStage(t *testing.T) {
 	testkit.Long(t)

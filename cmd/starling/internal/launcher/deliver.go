@@ -16,13 +16,13 @@ import (
 var ErrAfterTraining = errors.New("the script has failed after its training, and was not started again")
 
 // Deliver is the stage Delivering. It fetches the script's files and the model, and the run is Done once both are here.
-// Of an unfinished run, or of some of its peers, it fetches only the model.
+// For an unfinished run, some of its peers or an average, it fetches only the model.
 func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wanted) error {
 	if err := cmp.Or(l.checkOutput(want.Output), l.completeDelivery(ctx)); err != nil {
 		return err
 	}
 	finished := succeeded(views)
-	if len(finished) == 0 || len(views) < len(r.Peers) {
+	if len(finished) == 0 || len(views) < len(r.Peers) || want.Average != "" {
 		return l.Fetch(ctx, r, views, want)
 	}
 	from := finished[0]

@@ -25,7 +25,7 @@ var fates = []struct {
 }{
 	{delivery.Replaced, "note", "the files that were replaced are in BACKUPS"},
 	{delivery.Deleted, "note", "the files that the script has deleted are in BACKUPS"},
-	{delivery.Earlier, "note", "the files that the script had written before a restart are"},
+	{delivery.Earlier, "note", "the files from before a restart, or of a peer that has left, are"},
 	{delivery.Untrained, "warning", "a start without any training replaces no result, so its files are"},
 	{delivery.ReplacedUnseen, "warning", "ignored files that the script could not read were replaced, and are in BACKUPS"},
 	{delivery.Stale, "warning", "ignored files from before this run stay among its results"},

@@ -53,7 +53,8 @@ func (v *View) record(status host.Status, asked time.Time) {
 	if status.State != nil && status.State.Progress != nil {
 		v.total = cmp.Or(status.State.Progress.Total, v.total)
 	}
-	if status.State != nil && status.State.StepTime > 0 || status.Phase != host.Running {
+	hasStepped := status.State != nil && status.State.StepTime > 0
+	if hasStepped || status.Phase != host.Running {
 		v.refusal = ""
 	}
 	v.Status = status
@@ -285,8 +286,8 @@ func (f *follower) summarise(v View) {
 		f.Say(line.Label, "%s", line.Text)
 	}
 	if v.absence() != sawAll {
-		f.Say("note", "no script has run from the first step to the last, so the summary and the files are those of %s, "+
-			"which has restarted or joined late", v.Peer.Name)
+		f.Say("note", "the summary and the files are those of %s, which has restarted or joined late; no finished peer "+
+			"has seen the whole run", v.Peer.Name)
 	}
 }
 

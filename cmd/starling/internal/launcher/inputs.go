@@ -153,7 +153,18 @@ func (l *Launcher) changedInputs(ctx context.Context, r *Run, settings Settings)
 	if r.Complete && slices.ContainsFunc(r.Peers, func(p Peer) bool { return p.Folder != "" }) {
 		changed = append(changed, "perhaps the files in the hosts' own folders")
 	}
+	for _, p := range settings.Peers {
+		at := r.find(p)
+		if r.Complete && at >= 0 && !p.trainsLike(r.Peers[at].Host) {
+			changed = append(changed, "the options of "+p.Name)
+		}
+	}
 	return append(changed, differing(then.Settings, now.Settings)...), nil
+}
+
+// trainsLike reports whether two sets of options differ at most in how the host is reached.
+func (h Host) trainsLike(other Host) bool {
+	return h.Venv == other.Venv && h.Folder == other.Folder && h.Slow == other.Slow && h.Link == other.Link
 }
 
 // differing returns the sorted keys whose values differ, or that only one map has.

@@ -98,14 +98,17 @@ func sharing(views []View, v View) (names []string) {
 }
 
 // sources returns the peers whose files come back. The first has the results. The speaker follows, because it may have
-// written more. If the first has joined late, so does a peer that has the files from before.
+// written more. If the first has joined late, or the speaker has not finished, so does the furthest peer that has left
+// the run.
 func (l *Launcher) sources(ctx context.Context, r *Run, views []View) []View {
 	finished := succeeded(views)
 	sources := []View{finished[0]}
-	if at := slices.IndexFunc(finished, func(v View) bool { return v.Role.Speaks }); at > 0 {
-		sources = append(sources, finished[at])
+	speaker := slices.IndexFunc(finished, func(v View) bool { return v.Role.Speaks })
+	if speaker > 0 {
+		sources = append(sources, finished[speaker])
 	}
-	if finished[0].absence() == joinedLate {
+	lacksSpeaker := speaker < 0 && finished[0].Role.Trained
+	if finished[0].absence() == joinedLate || lacksSpeaker {
 		former := slices.DeleteFunc(slices.Clone(r.Former), func(p Peer) bool {
 			return p.Endpoint.ID == "" || slices.Contains(names(r.Peers), p.Name)
 		})

@@ -240,7 +240,7 @@ func (v View) supersededBy(other View) bool {
 	return !hasSteps && !v.Silent
 }
 
-// over reports whether the launcher has nobody left to wait for in this holdup.
+// over reports whether the launcher has nobody left to wait for in the current holdup.
 func (l *waitList) over() bool {
 	return !slices.ContainsFunc(l.waits, func(w wait) bool { return !w.expired() })
 }
