@@ -21,7 +21,7 @@ func TestWhichTrainingAProcessBelongsTo(t *testing.T) {
 	// runs, and | a restart of the command.
 	for processes, want := range map[string]string{
 		"a b b":              "attach, advance, advance",
-		"a! a b":             "attach, attach, advance",
+		"a b! b c":           "attach, advance, attach, advance",
 		"a! b":               "attach, advance",
 		"a& b":               "attach, refuse",
 		"a! | b":             "attach, attach",
