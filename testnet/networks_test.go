@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/starling-ml/starling/internal/test/testkit"
@@ -34,6 +35,7 @@ func TestNetworks(t *testing.T) {
 	if err != nil || len(paths) < 6 {
 		t.Fatal(paths, err)
 	}
+	onlyOpened := testkit.Scale([]string{"exponential-32", "real-vs-virtual", "torus-16", "pooled", "star-9"}, nil)
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			t.Parallel()
@@ -50,7 +52,7 @@ func TestNetworks(t *testing.T) {
 			if l.Quick != nil || l.Name == "thousand" { // too long for a test: make release-check runs them
 				return
 			}
-			if testing.Short() || testkit.Race {
+			if testing.Short() || testkit.Race || slices.Contains(onlyOpened, l.Name) {
 				return
 			}
 			if w := l.Document.Warnings(); len(w) > 0 {

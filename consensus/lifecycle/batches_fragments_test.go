@@ -76,7 +76,7 @@ func TestFragmentsAreAveragedBeforeTheNextStep(t *testing.T) {
 }
 
 func TestAFaultWithinTheAverageOfFragmentsCostsFewSteps(t *testing.T) {
-	for s := range uint64(12) {
+	for s := range testkit.Scale[uint64](4, 12) {
 		random := seed.Stream(s, "fault")
 		// The average takes about a quarter of each step.
 		r := newSharedRun(t, "trickle", 12, equal(4), inFiveFragments, withLatency(stepTime/100))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // withSamples gives the peers their weights, and gradients without noise that lead each to its own centre.
@@ -40,7 +41,7 @@ func finalMean(r *run) (mean float64) {
 func TestEverySampleCountsEquallyAtAnySpeed(t *testing.T) {
 	samples, centres := []uint64{7000, 2000, 600, 300, 100}, []float32{0, 1, 2, 3, 8}
 	const want = (2000*1 + 600*2 + 300*3 + 100*8) / 10000.0
-	for _, c := range []struct {
+	for i, c := range []struct {
 		recipe, graph string
 		speeds        []float64
 		tolerance     float64
@@ -53,6 +54,9 @@ func TestEverySampleCountsEquallyAtAnySpeed(t *testing.T) {
 		{"trickle", "full", []float64{1, 1, 1, 1, 0.25}, 0.05},
 		{"trickle", "full", []float64{0.25, 1, 1, 1, 1}, 0.05},
 	} {
+		if i%testkit.Scale(3, 1) != 0 {
+			continue
+		}
 		t.Run(fmt.Sprint(c.recipe, c.graph, c.speeds), func(t *testing.T) {
 			t.Parallel()
 			r := newRun(t, c.recipe, 2400, c.speeds, onGraph(c.graph), withSamples(samples, centres))

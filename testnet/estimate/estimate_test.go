@@ -91,7 +91,7 @@ func TestConstantRoundsAreExact(t *testing.T) {
 }
 
 func TestBottleneckAdvice(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	rate := estimateSmall(t).breakEvenRate()
 	f := estimateSmall(t, fmt.Sprintf("peers.defaults.link.up=%.0fbit/s", rate))
 	near(t, "sending", f.Sending, f.Training, .001)
@@ -307,7 +307,7 @@ func TestSuggestRefuses(t *testing.T) {
 }
 
 func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for extra, want := range map[string]string{
 		"sweep: {peers.count: [4, 6, 8]}":                      "[[4] [6] [8]]",
 		"cases: [{name: a, set: {peers.count: 4}}, {name: b}]": "[[4] [4 8 16]]",

@@ -40,7 +40,7 @@ func fixedPoint(t *testing.T, l fixture) float64 {
 
 // Checks how a permanently slow peer with distinct data shifts the fixed point of each recipe.
 func TestBias(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for name, c := range map[string]struct {
 		options         consensus.Options
 		want, tolerance float64

@@ -15,7 +15,7 @@ func TestJobsEndWithOneGoodModel(t *testing.T) {
 		o, err := runJob(t.Context(), *tracedJob, logEvents(t))
 		t.Fatal(o.Findings, err)
 	}
-	err := Jobs(t.Context(), 1, testkit.Scale[uint64](20, 60), func(o Outcome) {
+	err := Jobs(t.Context(), 1, testkit.Scale[uint64](10, 60), func(o Outcome) {
 		for _, f := range o.Findings {
 			t.Errorf("seed %d, %s with %d peers: %s", o.Seed, o.Recipe, o.Peers, f)
 		}

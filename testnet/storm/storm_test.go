@@ -43,7 +43,7 @@ func TestRegressions(t *testing.T) {
 // Runs the first few of the seeds that `starling testnet storm --recipes` covers.
 func TestStorms(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(20)
+	seeds := testkit.Scale[uint64](8, 20)
 	if testing.Short() || testkit.Race { // each of them runs in one goroutine
 		seeds = 5
 	}
