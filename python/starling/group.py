@@ -1,7 +1,6 @@
 """Several processes that train one model together, as under torchrun: to the mesh they are one peer."""
 
 from __future__ import annotations
-from ._agent import gate
 
 import atexit
 import logging
@@ -14,6 +13,7 @@ from typing import Any
 
 import torch.distributed
 
+from ._agent import gate
 from ._agent.stream import Stream
 from ._clock.clock import Reading
 from ._distributed import channel, checks

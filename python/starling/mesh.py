@@ -1,7 +1,6 @@
 """The turns of a training loop and the agent beside it."""
 
 from __future__ import annotations
-from ._agent import gate
 
 import atexit
 import logging
@@ -13,6 +12,7 @@ from contextlib import closing, suppress
 from types import TracebackType
 from typing import Any, ClassVar, NamedTuple, cast
 
+from ._agent import gate
 from ._clock.resuming import StepCount
 from ._clock.slowdown import Slowdown
 from ._hooks.bytecode import caller_checks

@@ -1,11 +1,11 @@
 package script
 
+// This file passes a running command from one node to the next; see package sequence.
+
 import (
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/train/remote"
 )
-
-// This file passes a running command from one node to the next; see package sequence.
 
 // An owner is the node for which a Supervisor runs the script.
 type owner struct {

@@ -34,17 +34,22 @@ def exists() -> bool:
     return bool(os.environ.get(VARIABLE))
 
 
+def call(address: str, request: Any, timeout: float | None) -> Any:
+    """Send one request as JSON to a socket of the agent, and return the reply."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(timeout)
+        connection.connect(address)
+        connection.sendall(json.dumps(request).encode())
+        with connection.makefile("rb") as stream:
+            return json.loads(stream.readline())
+
+
 def ask(**request: Any) -> Reply:
     """Send one request. A peer whose agent is gone does not speak, because another one takes over."""
     if not exists():
         return Reply(speaks=True)
     try:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(TIMEOUT)
-            connection.connect(os.environ[VARIABLE])
-            connection.sendall(json.dumps(request).encode())
-            with connection.makefile("rb") as stream:
-                reply = json.loads(stream.readline())
+        reply = call(os.environ[VARIABLE], request, TIMEOUT)
     except (OSError, ValueError, RecursionError):
         return GONE
     return Reply(*(reply[field] for field in Reply._fields))

@@ -5,11 +5,11 @@ docs/reference/LAUNCHER.md has the rules.
 
 from __future__ import annotations
 
-import json
 import os
-import socket
 import sys
 from typing import NoReturn
+
+from .board import call
 
 VARIABLE = "STARLING_GATE"
 
@@ -21,12 +21,7 @@ def has_finished() -> bool:
     variables = [f"{name}={value}" for name, value in os.environ.items()]
     request = {"pid": os.getpid(), "arguments": list(map(str, sys.argv)), "variables": variables}
     try:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(None)  # the script may have set a default, and the last model is being saved
-            connection.connect(os.environ[VARIABLE])
-            connection.sendall(json.dumps(request).encode())
-            with connection.makefile("rb") as stream:
-                reply = json.loads(stream.readline())
+        reply = call(os.environ[VARIABLE], request, timeout=None)  # the agent may first save the last model
     except (OSError, ValueError) as error:
         raise ConnectionError(f"the agent has ended ({error}): starling run logs prints its output") from error
     if reply["error"]:

@@ -40,8 +40,9 @@ func (l *Launcher) Clean(ctx context.Context, force bool) error {
 	}
 	// rest keeps what the next run must know, and the hosts that are yet to be cleaned.
 	rest := &Run{V: recordVersion, Name: l.uniqueName(), Stage: Connecting}
-	rest.SSHConfig = cmp.Or(l.next(), last, rest).SSHConfig
-	l.inherit(rest, l.next())
+	next := l.next()
+	rest.SSHConfig = cmp.Or(next, last, rest).SSHConfig
+	l.inherit(rest, next)
 	l.inherit(rest, last)
 	rest.Left = nil
 	for _, name := range []string{inputsFile, backupDir, "logs", "paths.txt", path.Base(delivery.IncomingDir)} {

@@ -1,5 +1,7 @@
 package launcher
 
+// This file decides what each peer's copy of the project holds, and tells the user.
+
 import (
 	"cmp"
 	"context"
@@ -20,8 +22,6 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// This file decides what each peer's copy of the project holds, and tells the user.
-
 // selectFiles lists the project without the models that the run has exported. It returns nil if no peer gets a copy.
 func (l *Launcher) selectFiles(ctx context.Context, r *Run) (*project.List, error) {
 	if !slices.ContainsFunc(r.Peers, func(p Peer) bool { return p.Folder == "" }) {
@@ -32,7 +32,10 @@ func (l *Launcher) selectFiles(ctx context.Context, r *Run) (*project.List, erro
 			"to a folder of its own, and run the command there", l.Root)
 	}
 	files, err := project.Select(ctx, l.Root, r.MaxSize, l.relative(r.Written))
-	if produced := l.relative(r.Written, r.Produced); err != nil && len(produced) > 0 {
+	if err == nil {
+		return files, nil
+	}
+	if produced := l.relative(r.Written, r.Produced); len(produced) > 0 {
 		return project.Select(ctx, l.Root, r.MaxSize, produced)
 	}
 	return files, err

@@ -50,9 +50,10 @@ func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wante
 	if err != nil || !r.isOver(views) {
 		return errors.Join(err, outcome)
 	}
+	isComplete := outcome == nil && from.Complete() && !from.AtLimit && l.storedInputs(r).Run != ""
 	err = l.update(r, func(r *Run) {
 		r.Stage = Done
-		r.Complete = outcome == nil && from.Complete() && !from.AtLimit && l.storedInputs(r).Run != ""
+		r.Complete = isComplete
 	})
 	if err == nil {
 		l.freeMemory(ctx, r, views)

@@ -1,5 +1,7 @@
 package launcher
 
+// This file tells the user what a delivery has done, and remembers what it has left on the hosts.
+
 import (
 	"fmt"
 	"path"
@@ -12,8 +14,6 @@ import (
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
-
-// This file tells the user what a delivery has done, and remembers what it has left on the hosts.
 
 // reportFile lists every path of the last delivery that a line of the terminal abridges.
 const reportFile = "delivered.txt"

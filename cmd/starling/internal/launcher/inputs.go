@@ -1,10 +1,11 @@
 package launcher
 
+// This file records the inputs with which a run has started, to tell new work from a repeated command.
+
 import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -17,8 +18,6 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 )
-
-// This file records the inputs with which a run has started, to tell new work from a repeated command.
 
 const inputsFile = "inputs.json"
 
@@ -119,19 +118,14 @@ func isOwnOutput(name string) bool {
 
 // storedInputs returns the inputs of a run. They are empty for one that an earlier release has started.
 func (l *Launcher) storedInputs(r *Run) (in inputs) {
-	text, _ := os.ReadFile(l.path(inputsFile))
-	if json.Unmarshal(text, &in) != nil || in.Run != r.Name {
+	if host.ReadJSON(l.path(inputsFile), &in) != nil || in.Run != r.Name {
 		return inputs{}
 	}
 	return in
 }
 
 func (l *Launcher) storeInputs(in *inputs) error {
-	text, err := json.Marshal(in)
-	if err != nil {
-		return err
-	}
-	return l.unwritable(host.WritePrivate(l.path(inputsFile), text))
+	return l.unwritable(host.WriteJSON(l.path(inputsFile), in))
 }
 
 // changedInputs lists the inputs that differ from those of a run, except through the run's own results.

@@ -1,5 +1,7 @@
 package launcher
 
+// This file ends the wait of peers that can never meet the others.
+
 import (
 	"cmp"
 	"context"
@@ -11,8 +13,6 @@ import (
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/wire"
 )
-
-// This file ends the wait of peers that can never meet the others.
 
 // isMismatch reports whether a notice says that another peer of the run has another model or other settings.
 func (w *watcher) isMismatch(n notice.Notice) bool {

@@ -1,5 +1,7 @@
 package launcher
 
+// This file chooses the peer from which the model, the files and the summary come.
+
 import (
 	"cmp"
 	"context"
@@ -10,8 +12,6 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/delivery"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 )
-
-// This file chooses the peer from which the model, the files and the summary come.
 
 // rank orders the peers that have a checkpoint, best first: the finished ones, and then the most trained.
 func rank(views []View) []View {

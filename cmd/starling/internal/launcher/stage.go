@@ -1,10 +1,9 @@
 package launcher
 
 import (
-	"encoding/json"
-	"os"
 	"slices"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/disk"
 )
 
@@ -37,8 +36,7 @@ func (s Stage) file() string {
 // next returns the record in nextFile, or nil. It ignores that of a project that was copied or moved.
 func (l *Launcher) next() *Run {
 	r := &Run{}
-	text, _ := os.ReadFile(l.path(nextFile)) // usually there is none
-	if json.Unmarshal(text, r) != nil || r.checkNames() != nil || !disk.Same(r.Root, l.Root) {
+	if host.ReadJSON(l.path(nextFile), r) != nil || r.checkNames() != nil || !disk.Same(r.Root, l.Root) {
 		return nil
 	}
 	return r

@@ -1,5 +1,7 @@
 package delivery
 
+// This file has the operations on single files. Each leaves a complete version of the file if it is interrupted.
+
 import (
 	"errors"
 	"fmt"
@@ -17,8 +19,6 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
 )
-
-// This file has the operations on single files. Each leaves a complete version of the file if it is interrupted.
 
 // Stamp returns a text that changes when a file does, or "" if there is no such file.
 func Stamp(name string) string {

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,11 +46,7 @@ func (j *Journal) save() error {
 	if err := j.checkFolders(); err != nil {
 		return err
 	}
-	text, err := json.Marshal(j)
-	if err != nil {
-		return err
-	}
-	return j.change(func() error { return host.WritePrivate(j.path(journalFile), text) })
+	return j.change(func() error { return host.WriteJSON(j.path(journalFile), j) })
 }
 
 func (j *Journal) checkFolders() error {
@@ -83,11 +78,11 @@ func (j *Journal) checkFolders() error {
 // Pending returns the journal that was committed in a project and has not been closed, or nil.
 func Pending(root string) (*Journal, error) {
 	j := &Journal{Folder: Folder{Root: root}}
-	text, err := os.ReadFile(j.path(journalFile))
+	err := host.ReadJSON(j.path(journalFile), j)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if err = cmp.Or(err, json.Unmarshal(text, j)); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("read %s: %w: delete it to fetch the files again", j.path(journalFile), err)
 	}
 	return j, nil

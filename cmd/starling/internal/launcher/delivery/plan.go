@@ -1,5 +1,7 @@
 package delivery
 
+// This file decides what becomes of each result, and of the local file at its path.
+
 import (
 	"errors"
 	"fmt"
@@ -13,8 +15,6 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
 )
-
-// This file decides what becomes of each result, and of the local file at its path.
 
 // A planner holds the state of Commit.
 type planner struct {
@@ -117,7 +117,7 @@ func (p *planner) fateOf(i Item) Fate {
 	if err != nil {
 		return Stored
 	}
-	stamp := Stamp(p.path(i.Path))
+	stamp := stampOf(describe(info))
 	isProduced := p.Produced[i.Path] == stamp
 	isExported := p.Exported[i.Path] == stamp
 	wasCopied := i.Was.Path != ""
@@ -232,7 +232,7 @@ func (p *planner) planUnseen() {
 			case !p.unseen[name] && !isBelow(name, p.unseen): // the host lists it if it is gone
 			case info.IsDir():
 				p.journal.OldFolders = append(p.journal.OldFolders, name)
-			case !info.ModTime().After(p.Began) || p.Produced[name] == Stamp(p.path(name)):
+			case !info.ModTime().After(p.Began) || p.Produced[name] == stampOf(describe(info)):
 				p.vacate(name, Deleted)
 			}
 		})

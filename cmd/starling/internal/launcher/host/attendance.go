@@ -1,5 +1,8 @@
 package host
 
+// This file records which part of a run the peer's script has seen. A command may train several models, each in a
+// process of its own. Each of these is a training, and they are numbered from 0.
+
 import (
 	"cmp"
 	"errors"
@@ -15,9 +18,6 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// This file records which part of a run the peer's script has seen. A command may train several models, each in a
-// process of its own. Each of these is a training, and they are numbered from 0.
-
 // Attendance says which part of a run a peer's script has seen.
 type Attendance struct {
 	Training int `json:"training,omitempty"` // the current one
@@ -31,7 +31,7 @@ type Attendance struct {
 }
 
 func (d runDir) attendance() (a Attendance) {
-	_ = readJSON(d.path(attendanceFile), &a) // there is none before the script attaches
+	_ = ReadJSON(d.path(attendanceFile), &a) // there is none before the script attaches
 	return a
 }
 
@@ -71,7 +71,7 @@ func (r *Recorder) update(change func(*Attendance)) error {
 	if change(&r.attendance); r.attendance == before {
 		return nil
 	}
-	return writeJSON(r.place.runDir().path(attendanceFile), r.attendance)
+	return WriteJSON(r.place.runDir().path(attendanceFile), r.attendance)
 }
 
 // Training returns the number of the current training, its name as a run of agents, and its folder of checkpoints.
@@ -95,13 +95,13 @@ func (r *Recorder) BeforeScript() error {
 func (r *Recorder) OpenGate() (*sequence.Gate, error) {
 	c := sequence.Config{Attaches: r.attaches, Skips: r.place.putBack}
 	c.Finished, _, _ = r.Training()
-	_ = readJSON(r.place.runDir().path(processesFile), &c.Known) // the gate refuses a process that it should know
+	_ = ReadJSON(r.place.runDir().path(processesFile), &c.Known) // the gate refuses a process that it should know
 	return sequence.Open(c)
 }
 
 // attaches records that a process of the script is about to attach, and creates Job.Folders.
 func (r *Recorder) attaches(known []sequence.Identity) {
-	_ = writeJSON(r.place.runDir().path(processesFile), known) // see Status.DiskFull
+	_ = WriteJSON(r.place.runDir().path(processesFile), known) // see Status.DiskFull
 	text, _ := os.ReadFile(r.place.runDir().path(foldersFile)) // the script reports a folder that it misses
 	for name := range strings.SplitSeq(string(text), "\x00") {
 		if filepath.IsLocal(name) {

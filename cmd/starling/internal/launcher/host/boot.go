@@ -38,7 +38,7 @@ func (d runDir) startAtBoot(ctx context.Context, env environ.List, program strin
 // cancelBoot removes the peer's line. If that fails, the keeper that cron starts finds the peer ended and tries again.
 func (d runDir) cancelBoot(ctx context.Context) {
 	var c command
-	if readJSON(d.path(commandFile), &c) == nil && c.AtBoot {
+	if ReadJSON(d.path(commandFile), &c) == nil && c.AtBoot {
 		_ = d.editCrontab(ctx, c.Env, "")
 	}
 }

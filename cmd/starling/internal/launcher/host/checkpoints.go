@@ -92,7 +92,7 @@ func (d runDir) replaceCheckpoints(folder string, m checkpoint.Manifest) error {
 	}
 	m.Peer = string(key.Peer())
 	m.Moved = true
-	if err := writeJSON(filepath.Join(folder, manifestFile), m); err != nil {
+	if err := WriteJSON(filepath.Join(folder, manifestFile), m); err != nil {
 		return err
 	}
 	if err := os.Rename(filepath.Join(folder, IdentityFile), d.path(IdentityFile)); err != nil {

@@ -36,7 +36,7 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	}
 	defer root.Close()
 	var before []project.File
-	_ = readJSON(s.place.listPath(), &before) // without the list, every file is copied
+	_ = ReadJSON(s.place.listPath(), &before) // without the list, every file is copied
 	copied, wanted := byPath(before), byPath(files)
 	s.files, s.needed = files, []int{}
 	var size int64
@@ -62,7 +62,7 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 		}
 	}
 	s.borrow()
-	return s.needed, writeJSON(s.place.listPath(), present)
+	return s.needed, WriteJSON(s.place.listPath(), present)
 }
 
 // borrow moves the needed files that the sibling's copy has unchanged to s.borrowed.
@@ -184,7 +184,7 @@ func (s *server) writeCopy(content io.Reader) error {
 			return err
 		}
 	}
-	return writeJSON(s.place.listPath(), s.files)
+	return WriteJSON(s.place.listPath(), s.files)
 }
 
 // makeRoom renames what the script has written if a folder replaces a file, or the reverse.

@@ -1,5 +1,8 @@
 package host
 
+// This file finds a command that would keep the agent from its Python. A trainer attaches through PYTHONPATH and other
+// variables. Without them, every host would train the whole job.
+
 import (
 	"bytes"
 	"cmp"
@@ -11,9 +14,6 @@ import (
 	"regexp"
 	"strings"
 )
-
-// This file finds a command that would keep the agent from its Python. A trainer attaches through PYTHONPATH and other
-// variables. Without them, every host would train the whole job.
 
 var (
 	startsPython = regexp.MustCompile(`\b(python[\d.]*|torchrun|accelerate|deepspeed)\s|\.py\b`)

@@ -152,7 +152,7 @@ def requirements(environment: Environment, cleanup: ExitStack) -> list[str]:
 
 
 def locked(environment: Environment, cleanup: ExitStack) -> list[str]:
-    """Return the arguments that hold the installer to the versions and sources in a lock file of Poetry or PDM."""
+    """Return the arguments that hold the installer to the versions in a lock file of Poetry or PDM."""
     name = next(filter(os.path.isfile, ("poetry.lock", "pdm.lock")), "")
     if not name or Path("requirements.txt").is_file():
         return []

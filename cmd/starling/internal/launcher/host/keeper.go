@@ -49,7 +49,7 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 	}
 	defer root.Close()
 	var c command
-	if err := readJSON(dir.path(commandFile), &c); err != nil {
+	if err := ReadJSON(dir.path(commandFile), &c); err != nil {
 		return err
 	}
 	r := dir.record()
@@ -58,7 +58,7 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		return nil
 	}
 	r = record{Phase: Running, Starts: r.Starts + 1}
-	if err := writeJSON(dir.path(recordFile), r); err != nil {
+	if err := WriteJSON(dir.path(recordFile), r); err != nil {
 		return err
 	}
 	for kills := 0; r.Phase == Running && ctx.Err() == nil; {
@@ -76,7 +76,7 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		}
 		if r.Phase == Running {
 			r.Starts++
-			_ = writeJSON(dir.path(recordFile), r) // the agent can train on a full disk
+			_ = WriteJSON(dir.path(recordFile), r) // the agent can train on a full disk
 			time.Sleep(time.Second)                // its script is ending
 		}
 	}
@@ -91,7 +91,7 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		r.Error = err.Error()
 	}
 	dir.cancelBoot(context.WithoutCancel(ctx))
-	return writeJSON(dir.path(recordFile), r)
+	return WriteJSON(dir.path(recordFile), r)
 }
 
 const goneAdvice = "its folder was moved while it trained, so it could not save: stop a run before you move the project"
@@ -210,7 +210,7 @@ type result struct {
 }
 
 func (d runDir) result() (r result) {
-	_ = readJSON(d.path(resultFile), &r) // an agent that fails at its start writes none
+	_ = ReadJSON(d.path(resultFile), &r) // an agent that fails at its start writes none
 	return r
 }
 

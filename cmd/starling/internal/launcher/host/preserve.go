@@ -35,7 +35,7 @@ type preserved struct {
 
 func (d runDir) preserved() (p preserved) {
 	p.Saved = map[string]Saved{}
-	_ = readJSON(d.path(preservedFile), &p) // most scripts never restart
+	_ = ReadJSON(d.path(preservedFile), &p) // most scripts never restart
 	return p
 }
 
@@ -76,7 +76,7 @@ func Preserve(folder string) error {
 		}
 		kept.Files = append(kept.Files, r)
 	}
-	return errors.Join(err, writeJSON(dir.path(preservedFile), kept))
+	return errors.Join(err, WriteJSON(dir.path(preservedFile), kept))
 }
 
 func copyFile(to, from string, size int64) error {

@@ -49,7 +49,7 @@ type Result struct {
 
 // copied returns the files that the launcher has copied. It reports whether the peer has a copy.
 func (p Place) copied() (list []project.File, ok bool) {
-	ok = readJSON(p.listPath(), &list) == nil && disk.Exists(filepath.Join(p.Dir, copyDir))
+	ok = ReadJSON(p.listPath(), &list) == nil && disk.Exists(filepath.Join(p.Dir, copyDir))
 	return list, ok
 }
 

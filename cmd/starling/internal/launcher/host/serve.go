@@ -187,7 +187,8 @@ func (s *server) workDir() string {
 	return cmp.Or(s.place.Folder, filepath.Join(s.place.Dir, copyDir))
 }
 
-func writeJSON(name string, value any) error {
+// WriteJSON is WritePrivate for the JSON of a value.
+func WriteJSON(name string, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
@@ -205,7 +206,8 @@ func WritePrivate(name string, content []byte) error {
 	return disk.Commit(file, name, errors.Join(err, disk.Sync(file)))
 }
 
-func readJSON(name string, value any) error {
+// ReadJSON decodes a file into value.
+func ReadJSON(name string, value any) error {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return err

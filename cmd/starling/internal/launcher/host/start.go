@@ -66,7 +66,7 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 	}
 	if err := errors.Join(
 		WritePrivate(dir.path(ConfigFile), []byte(job.Config)), WritePrivate(dir.path(RunKeyFile), []byte(job.RunKey)),
-		writeJSON(dir.path(commandFile), c), remove(dir.path(stopFile)), remove(dir.path(minPeersFile)),
+		WriteJSON(dir.path(commandFile), c), remove(dir.path(stopFile)), remove(dir.path(minPeersFile)),
 		remove(dir.path(noticesFile)), dir.markStart(),
 		WritePrivate(dir.path(foldersFile), []byte(strings.Join(job.Folders, "\x00"))),
 	); err != nil {
@@ -135,12 +135,12 @@ func (s *server) startKeeper(ctx context.Context, flags ...string) error {
 }
 
 func (s *server) setMinPeers(_ context.Context, n int) (struct{}, error) {
-	return struct{}{}, writeJSON(s.place.runDir().path(minPeersFile), n)
+	return struct{}{}, WriteJSON(s.place.runDir().path(minPeersFile), n)
 }
 
 // minPeers returns the value of the last SetMinPeers since the peer was started, or 0.
 func (d runDir) minPeers() (n int) {
-	_ = readJSON(d.path(minPeersFile), &n) // usually there is none
+	_ = ReadJSON(d.path(minPeersFile), &n) // usually there is none
 	return n
 }
 

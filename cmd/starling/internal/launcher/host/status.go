@@ -40,7 +40,7 @@ type record struct {
 }
 
 func (d runDir) record() (r record) {
-	_ = readJSON(d.path(recordFile), &r) // without one the peer is absent
+	_ = ReadJSON(d.path(recordFile), &r) // without one the peer is absent
 	return r
 }
 
@@ -160,7 +160,7 @@ func (d runDir) saved() (newest Saved, folder string) {
 	var manifest checkpoint.Manifest
 	for _, candidate := range d.checkpoints() {
 		var m checkpoint.Manifest
-		if readJSON(filepath.Join(candidate, manifestFile), &m) != nil || m.Steps == 0 {
+		if ReadJSON(filepath.Join(candidate, manifestFile), &m) != nil || m.Steps == 0 {
 			continue
 		}
 		if cmp.Or(cmp.Compare(d.trainingOf(m), d.trainingOf(manifest)), cmp.Compare(m.Steps, manifest.Steps)) > 0 {
@@ -181,7 +181,7 @@ func (d runDir) describeSaved(folder string, m checkpoint.Manifest) Saved {
 		} `json:"Job"`
 		Ending protocol.EndingState `json:"Ending"`
 	}
-	_ = readJSON(filepath.Join(folder, "machine.json"), &machine) // a run without a clock has neither
+	_ = ReadJSON(filepath.Join(folder, "machine.json"), &machine) // a run without a clock has neither
 	if machine.Ending.Final != nil {
 		machine.Ending.Final.Parts = nil
 	}

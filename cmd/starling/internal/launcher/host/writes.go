@@ -1,5 +1,8 @@
 package host
 
+// This file finds what a comparison of the copy cannot show: how the script has opened a file, which folders it has
+// cleared, and what it has written elsewhere. The script's Python processes note that in writesFile.
+
 import (
 	"cmp"
 	"fmt"
@@ -11,9 +14,6 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
 )
-
-// This file finds what a comparison of the copy cannot show: how the script has opened a file, which folders it has
-// cleared, and what it has written elsewhere. The script's Python processes note that in writesFile.
 
 // The actions in writesFile, besides any other write.
 const (
@@ -50,7 +50,7 @@ const maxOutside = 1000
 
 // outside lists the places outside the copy that have new files. A path near the copy is relative to it.
 func (p Place) outside(noted writes) (results []Result) {
-	dir := filepath.Join(p.Dir, copyDir)
+	dir := resolved(filepath.Join(p.Dir, copyDir))
 	candidates := slices.Concat(noted.outside, p.besideCopy(), p.namedByCommand())
 	for i, name := range candidates {
 		candidates[i] = resolved(name) + "/" // so that its content sorts directly after it
@@ -58,7 +58,7 @@ func (p Place) outside(noted writes) (results []Result) {
 	slices.Sort(candidates)
 	covering := "\x00"
 	for _, name := range slices.Compact(candidates) {
-		touchesCopy := strings.HasPrefix(resolved(dir)+"/", name) || strings.HasPrefix(name, resolved(dir)+"/")
+		touchesCopy := strings.HasPrefix(dir+"/", name) || strings.HasPrefix(name, dir+"/")
 		if name == "//" || touchesCopy || strings.HasPrefix(name, covering) || len(results) == maxOutside {
 			continue
 		}
@@ -68,7 +68,7 @@ func (p Place) outside(noted writes) (results []Result) {
 		}
 		covering = name
 		if strings.HasPrefix(name, resolved(filepath.Join(p.Dir, "..", ".."))+"/") {
-			name, _ = filepath.Rel(resolved(dir), name) // both are absolute
+			name, _ = filepath.Rel(dir, name) // both are absolute
 		}
 		results = append(results, Result{File: project.File{Path: filepath.Clean(name), Size: d.Bytes()}, Kind: Outside})
 	}
@@ -97,7 +97,7 @@ func (p Place) besideCopy() (names []string) {
 // namedByCommand returns the paths among the script's arguments, to which a program other than Python may write.
 func (p Place) namedByCommand() []string {
 	var c command
-	_ = readJSON(p.runDir().path(commandFile), &c) // a peer that has not started has written nothing
+	_ = ReadJSON(p.runDir().path(commandFile), &c) // a peer that has not started has written nothing
 	return project.NamedOutside(c.Dir, c.Script)
 }
 

@@ -1,5 +1,7 @@
 package project
 
+// This file describes what ignore files exclude. No other machine gets its content.
+
 import (
 	"context"
 	"io/fs"
@@ -11,8 +13,6 @@ import (
 	"strings"
 	"unicode/utf8"
 )
-
-// This file describes what ignore files exclude. No other machine gets its content.
 
 // An Ignored is a file, a folder or a link to a folder that an ignore file lists.
 type Ignored struct {
