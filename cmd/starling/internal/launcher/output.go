@@ -154,14 +154,9 @@ func (l *Launcher) storeModel(r *Run, output string, d host.Delivery, content io
 	maps.Copy(stamps, r.Written)
 	for i, name := range names {
 		stamps[name] = l.stamp(filepath.Join(drafts, d.Files[i].Path))
-		if l.stamp(name) == "" || l.owns(r, name) {
-			continue
+		if err := l.keepEarlier(r, name); err != nil {
+			return err
 		}
-		kept, err := delivery.Folder{Root: l.Root, Run: r.Name}.Keep(l.resolve(name))
-		if err != nil {
-			return fmt.Errorf("keep a copy of %s: %w", name, err)
-		}
-		l.Say("note", "the earlier %s is in %s", name, kept)
 	}
 	// The record comes first, so that a repeated command knows the files. A model for another disk does not depend on it.
 	recordErr := l.update(r, func(r *Run) { r.Written = stamps })
@@ -172,6 +167,19 @@ func (l *Launcher) storeModel(r *Run, output string, d host.Delivery, content io
 		}
 	}
 	return recordErr
+}
+
+// keepEarlier copies a file to the backups before it is replaced, unless the run has exported it.
+func (l *Launcher) keepEarlier(r *Run, name string) error {
+	if l.stamp(name) == "" || l.owns(r, name) {
+		return nil
+	}
+	kept, err := delivery.Folder{Root: l.Root, Run: r.Name}.Keep(l.resolve(name))
+	if err != nil {
+		return fmt.Errorf("keep a copy of %s: %w", name, err)
+	}
+	l.Say("note", "the earlier %s is in %s", name, kept)
+	return nil
 }
 
 // modelFolder checks the files of a model, and returns the nearest folder of its output that exists.
@@ -205,6 +213,11 @@ func (l *Launcher) Collect(ctx context.Context, r *Run, views []View, name strin
 	}
 	if err := l.with(ctx, r, from, func(s *session) error {
 		return s.Collect(name, func(d host.Delivery, content io.Reader) error {
+			for _, f := range d.Files {
+				if err := l.keepEarlier(r, filepath.Join(dir, f.Path)); err != nil {
+					return l.unwritable(err)
+				}
+			}
 			return l.unwritable(d.Store(l.resolve(dir), content))
 		})
 	}); err != nil || len(r.Left) == 0 {

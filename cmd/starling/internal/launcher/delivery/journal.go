@@ -59,7 +59,7 @@ func (j *Journal) checkFolders() error {
 	}
 	checked := map[string]bool{}
 	for _, name := range names {
-		for j.isBlocked(name) || !disk.Exists(j.path(path.Dir(name))) {
+		for name != "." && (j.isBlocked(name) || !disk.Exists(j.path(path.Dir(name)))) {
 			name = path.Dir(name)
 		}
 		dir := j.path(path.Dir(name))
