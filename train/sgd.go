@@ -58,7 +58,8 @@ type SGD struct {
 	grad     []float32
 	follows  bool // Follow has set the rate of the next step
 	rate     float64
-	taken    int // the rows to which Take has limited the next step, or 0
+	taken    int    // the rows to which Take has limited the next step, or 0
+	checksum uint32 // of the samples, or 0
 
 	first, count int // the range of samples from which batches are drawn
 	shards       shardReader
@@ -132,19 +133,41 @@ func (s *SGD) Step(params []float32) (float32, error) {
 	if len(params) != len(s.grad) {
 		return 0, fmt.Errorf("%d parameters for a model of %d", len(params), len(s.grad))
 	}
+	loss := s.Gradient(params, s.grad)
+	s.Apply(params, s.grad)
+	return loss, nil
+}
+
+// Gradient implements Summer.
+func (s *SGD) Gradient(params, gradient []float32) float32 {
 	rows := cmp.Or(s.taken, s.batch.Rows)
 	s.taken = 0
 	batch := Batch{Rows: rows, X: s.batch.X[:rows*s.samples.Features()], Y: s.batch.Y[:rows]}
 	s.fill(batch, func(int) int { return s.draw() })
-	var loss float32
-	if s.spider != nil {
-		loss = s.spiderGradient(params)
-	} else {
-		loss = s.model.Gradient(params, batch, s.grad)
+	if s.spider == nil {
+		return s.model.Gradient(params, batch, gradient)
 	}
-	s.update(params)
-	s.step++
-	return loss, nil
+	loss := s.spiderGradient(params)
+	copy(gradient, s.grad)
+	return loss
+}
+
+// Moments implements Summer.
+func (s *SGD) Moments() []float32 { return s.momentum }
+
+// Checksum implements Summer. It covers the number of samples, and a few of them.
+func (s *SGD) Checksum() uint32 {
+	const checked = 8
+	if s.checksum != 0 {
+		return s.checksum
+	}
+	sum, row := uint64(s.samples.Len()), make([]float32, s.samples.Features())
+	for i := range checked {
+		label := s.samples.Read(i*s.samples.Len()/checked, row)
+		sum = seed.Derive(sum, fmt.Sprint(row, label))
+	}
+	s.checksum = uint32(sum)
+	return s.checksum
 }
 
 // fill reads a sample into each row of b.
@@ -163,8 +186,8 @@ func (s *SGD) draw() int {
 	return s.first + s.order.IntN(s.count)
 }
 
-// update moves params against the gradient.
-func (s *SGD) update(params []float32) {
+// Apply implements Summer.
+func (s *SGD) Apply(params, gradient []float32) {
 	if !s.follows || s.shards.part.Draw != 0 {
 		s.rate = s.config.Rate * s.config.Schedule.Scale(s.step)
 	}
@@ -174,14 +197,15 @@ func (s *SGD) update(params []float32) {
 	}
 	s.follows = false
 	if decay := float32(s.config.Decay); decay > 0 {
-		vec.Axpy(s.grad, decay, params)
+		vec.Axpy(gradient, decay, params)
 	}
-	direction := s.grad
+	direction := gradient
 	if s.momentum != nil {
-		vec.Combine(s.momentum, s.grad, float32(s.config.Momentum), s.momentum)
+		vec.Combine(s.momentum, gradient, float32(s.config.Momentum), s.momentum)
 		direction = s.momentum
 	}
 	vec.Axpy(params, -rate, direction)
+	s.step++
 }
 
 // squaredLength returns the mean squared length of the rows, with an input of 1 for the bias.

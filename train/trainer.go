@@ -27,13 +27,27 @@ type Follower interface {
 	Follow(position, gain float64) (rate float64)
 }
 
-// Accumulator is a Follower whose step consists of micro-batches, which peers can divide.
+// Accumulator is a Follower whose step consists of micro-batches. Peers divide those of a Summer.
 type Accumulator interface {
 	Follower
 	// Take limits the next step to count equal parts of its batch, from index first on. The gradient is their mean.
 	Take(first, count, parts int)
 	// Batch returns the micro-batches of a whole step, and their rows if Take can divide those too, or else 0.
 	Batch() (microBatches, rows int)
+}
+
+// Summer is an Accumulator whose peers can share each batch, by summing their gradients.
+type Summer interface {
+	Accumulator
+	// Gradient is the first half of Step. It writes the gradient of the parts that Take chose, and returns their loss.
+	Gradient(params, gradient []float32) (loss float32)
+	// Apply is the second half. It may overwrite gradient.
+	Apply(params, gradient []float32)
+	// Moments returns the memory of all that the optimizer keeps between steps, into which a joining peer copies that of
+	// another. It may be empty.
+	Moments() []float32
+	// Checksum is the same at peers that have the same samples. Others do not share batches.
+	Checksum() uint32
 }
 
 // Part selects the samples on which a block trains. Without Shards, batches are drawn from the range [From, From+Size),

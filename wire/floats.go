@@ -3,23 +3,18 @@ package wire
 import (
 	"encoding/binary"
 	"math"
-	"unsafe"
 
+	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/vec"
 )
 
 // littleEndian is true if float32 values have the same bytes in memory as on the wire, so that no copy is needed.
-var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
-
-// floatBytes returns the memory of values without copying it.
-func floatBytes(values []float32) []byte {
-	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(values))), 4*len(values))
-}
+var littleEndian = floats.LittleEndian()
 
 // encodeFloats returns the encoding of values: their memory, or a copy in scratch.
 func encodeFloats(scratch []byte, values []float32) []byte {
 	if littleEndian {
-		return floatBytes(values)
+		return floats.Bytes(values)
 	}
 	return appendFloats(scratch[:0], values)
 }
@@ -34,7 +29,7 @@ func appendFloats(dst []byte, values []float32) []byte {
 
 // readFloats reads values by calling fill, and reports whether all are finite.
 func readFloats(values []float32, fill func([]byte) error) (bool, error) {
-	memory := floatBytes(values)
+	memory := floats.Bytes(values)
 	if err := fill(memory); err != nil {
 		return false, err
 	}
@@ -46,7 +41,7 @@ func readFloats(values []float32, fill func([]byte) error) (bool, error) {
 
 // swapFloats reverses the byte order of each value.
 func swapFloats(values []float32) {
-	memory := floatBytes(values)
+	memory := floats.Bytes(values)
 	for i := range values {
 		binary.BigEndian.PutUint32(memory[4*i:], binary.LittleEndian.Uint32(memory[4*i:]))
 	}

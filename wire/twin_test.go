@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/internal/test/property"
 )
 
@@ -260,7 +261,7 @@ func TestSwapFloats(t *testing.T) {
 		}
 		swapped := append([]float32(nil), values...)
 		swapFloats(swapped)
-		if got := floatBytes(swapped); !bytes.Equal(got, big.Bytes()) {
+		if got := floats.Bytes(swapped); !bytes.Equal(got, big.Bytes()) {
 			t.Fatalf("swapped to %x, want %x", got, big.Bytes())
 		}
 	})

@@ -44,6 +44,8 @@ const teamDelay = 1.25
 //
 // absent holds the costs of the peers that miss this step. A team that they would complete is begun without them,
 // because they may never all return in the same step.
+//
+// Deprecated: Peers form no teams. Use Apportion.
 func FormTeams(parts int, costs, absent []protocol.Cost) (seats []Seat, teams int) {
 	var longest protocol.Duration
 	for i, portion := range Apportion(parts, costs) {

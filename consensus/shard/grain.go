@@ -54,6 +54,11 @@ func Cut(l protocol.Layout, peers int) (_ Grain, obstacle string) {
 	return Grain{}, fmt.Sprintf("a step has only %v for %d peers", g, peers)
 }
 
+// Occupies reports whether the batch has enough parts for a number of peers. Otherwise the gain saves more time.
+func (g Grain) Occupies(peers int) bool {
+	return 2*g.Parts > peers || saves(1/float64(g.Parts), 1/float64(peers), smallBatchSaving)
+}
+
 // Pays reports whether a shared step has saved more time than the gain would have. took is its time with the exchange,
 // as a fraction of a whole step at the fastest peer, and portion is that peer's fraction of the batch.
 func (g Grain) Pays(took, portion float64) bool {

@@ -1,0 +1,79 @@
+package summing
+
+// This file compares the trainers of the peers: their batches, their data and their parameters.
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/vec"
+)
+
+// OtherData is the obstacle of peers that read different samples.
+const OtherData = "the peers' data or their order differ; to share batches, give all the same files, and sort any " +
+	"list of them"
+
+// commonLayout returns the layout that all trainers can follow, or else why they cannot share a batch.
+func (m *Machine) commonLayout() (layout protocol.Layout, obstacle string) {
+	own := m.self.Offer
+	layout = own.layout()
+	for _, l := range m.group {
+		if l.Phase == Absent {
+			continue
+		}
+		switch layout, obstacle = shard.Common(layout, l.Offer.layout()); {
+		case obstacle != "":
+			return layout, obstacle
+		case l.otherData:
+			return layout, OtherData
+		case l.Offer.Total != own.Total:
+			return layout, fmt.Sprintf("the loop ends at step %d at one peer, and at %d at another", own.Total, l.Offer.Total)
+		case l.Offer.Size != own.Size || l.Offer.Parts() != own.Parts():
+			return layout, "the peers' scripts train different tensors, or read their batches in different ways"
+		}
+	}
+	return layout, ""
+}
+
+// dataTolerance is the relative difference of two values of Probe.Data that another decoder or processor explains.
+const dataTolerance = 1e-3
+
+func (m *Machine) compareData(l *link) {
+	own, theirs := m.self.Probe, l.Probe
+	if own == nil || theirs == nil || own.Pass != theirs.Pass {
+		return
+	}
+	l.otherData = false
+	for i := range min(len(own.Data), len(theirs.Data)) {
+		a, b := float64(own.Data[i]), float64(theirs.Data[i])
+		if a != 0 && b != 0 && math.Abs(a-b) > dataTolerance*max(math.Abs(a), math.Abs(b)) {
+			l.otherData = true
+		}
+	}
+}
+
+// checkDrift makes the peer copy the state of the others if the same sums have led it to other parameters. The first
+// peer that has probed this step is the reference.
+func (m *Machine) checkDrift() {
+	s := m.self
+	if s.Phase < Waiting || s.At.Chain == 0 || s.Probed != s.At.Chain || m.copy.state != nil {
+		return
+	}
+	first := m.find(func(l *link) bool { return l.Probed == s.Probed && l.Probe != nil && l.Phase != Absent })
+	if first == s || !s.Probe.differs(first.Probe) {
+		return
+	}
+	m.countDrift(s.At.Step)
+	s.At = Head{Step: s.At.Step, Depth: max(s.At.Depth, 1) - 1, Chain: hash(s.At.Chain, uint64(s.id))}
+	m.restartLog(s.At)
+}
+
+func (p *Probe) differs(other *Probe) bool {
+	if len(p.Weights) != len(other.Weights) {
+		return true
+	}
+	length := vec.Distance(p.Weights, make([]float32, len(p.Weights)))
+	return vec.Distance(p.Weights, other.Weights) > max(p.Tolerance, other.Tolerance)*length
+}

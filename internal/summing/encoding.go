@@ -1,0 +1,121 @@
+package summing
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/internal/seed"
+)
+
+// A message travels as two lengths in u32, an envelope in JSON, and its payload. Values travel as they lie in memory,
+// so a big-endian machine must not use this package.
+const (
+	headerSize  = 8
+	maxEnvelope = 1 << 18
+)
+
+// envelope has one field set.
+type envelope struct {
+	Status *Status `json:",omitempty"`
+	Chunk  *Chunk  `json:",omitempty"`
+	Ask    *Ask    `json:",omitempty"`
+	Answer *Answer `json:",omitempty"`
+	Copy   *Copy   `json:",omitempty"`
+}
+
+// ErrMalformed means that a peer has sent something other than a message within the limits.
+var ErrMalformed = errors.New("malformed message about a sum")
+
+// Write writes a message.
+func Write(w io.Writer, m Message) error {
+	var e envelope
+	switch m := m.(type) {
+	case Status:
+		e.Status = &m
+	case Chunk:
+		e.Chunk = &m
+	case Ask:
+		e.Ask = &m
+	case Answer:
+		e.Answer = &m
+	case Copy:
+		e.Copy = &m
+	}
+	text, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	payload := payloadOf(m)
+	header := binary.LittleEndian.AppendUint32(nil, uint32(len(text)))
+	header = binary.LittleEndian.AppendUint32(header, uint32(len(payload)))
+	if _, err = w.Write(slices.Concat(header, text)); err == nil && len(payload) > 0 {
+		_, err = w.Write(payload)
+	}
+	return err
+}
+
+// Read reads a message, and checks its limits.
+func Read(r io.Reader) (Message, error) {
+	var header [headerSize]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
+		return nil, err
+	}
+	textSize, payloadSize := binary.LittleEndian.Uint32(header[:]), binary.LittleEndian.Uint32(header[4:])
+	if textSize > maxEnvelope || payloadSize > maxPayload {
+		return nil, fmt.Errorf("%w: it has %d and %d bytes", ErrMalformed, textSize, payloadSize)
+	}
+	text := make([]byte, textSize)
+	if _, err := io.ReadFull(r, text); err != nil {
+		return nil, err
+	}
+	var e envelope
+	if err := json.Unmarshal(text, &e); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	m := e.open(int(payloadSize))
+	if m == nil || PayloadSize(m) != int(payloadSize) || !m.valid() {
+		return nil, ErrMalformed
+	}
+	_, err := io.ReadFull(r, payloadOf(m))
+	return m, err
+}
+
+// open returns the message with room for its payload, or nil.
+func (e envelope) open(payloadSize int) Message {
+	switch {
+	case e.Status != nil:
+		return *e.Status
+	case e.Chunk != nil:
+		e.Chunk.Values = make([]float32, payloadSize/4)
+		return *e.Chunk
+	case e.Ask != nil:
+		return *e.Ask
+	case e.Answer != nil:
+		return *e.Answer
+	case e.Copy != nil:
+		e.Copy.Data = make([]byte, payloadSize)
+		return *e.Copy
+	}
+	return nil
+}
+
+func checksumOf(chunks ...[]float32) (sum uint32) {
+	for _, chunk := range chunks {
+		sum = crc32.Update(sum, crc32.IEEETable, floats.Bytes(chunk))
+	}
+	return sum
+}
+
+// hash combines numbers. The result is never 0.
+func hash(numbers ...uint64) (h uint64) {
+	for _, n := range numbers {
+		h = seed.Derive(h ^ n)
+	}
+	return h | 1
+}

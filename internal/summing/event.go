@@ -1,0 +1,121 @@
+package summing
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// Event is an input of a Machine.
+type Event interface{ event() }
+
+// Wake reports that the time of Machine.Wake has come.
+type Wake struct{}
+
+// View is what the peer's lifecycle knows; see lifecycle.Sharing.
+type View struct {
+	Peers    []protocol.Peer
+	Training bool
+	Obstacle string
+}
+
+// UnderAttack is the obstacle of a peer that a testnet has made an attacker.
+const UnderAttack = "an attack on estimates needs peers that average them"
+
+// Equal reports whether two views are the same.
+func (v View) Equal(other View) bool {
+	return v.Training == other.Training && v.Obstacle == other.Obstacle && slices.Equal(v.Peers, other.Peers)
+}
+
+// Linked reports a new link, which replaces any earlier one to that peer.
+type Linked struct{ Peer protocol.Peer }
+
+// Unlinked reports that a link is down.
+type Unlinked struct{ Peer protocol.Peer }
+
+// Received delivers a message that Read has accepted.
+type Received struct {
+	From    protocol.Peer
+	Message Message
+}
+
+// Sent reports that the link has written a message for which IsBulk holds.
+type Sent struct{ To protocol.Peer }
+
+// Begin says that the trainer is about to read a batch. The machine answers with one Instruction.
+type Begin struct {
+	Offer Offer  `json:"offer"`
+	Step  uint64 `json:"step"`  // the position of the batch on the run's clock
+	Clock uint64 `json:"clock"` // the position to which the trainer will skip in any case, if that is later
+	Depth uint64 `json:"depth"` // see Head
+	// Probe may be nil unless the last instruction was Describe.
+	Probe *Probe `json:"probe"`
+	// Origin is 0 if the trainer's state has changed only as instructed. Otherwise it is a hash of that state.
+	Origin uint64 `json:"origin"`
+}
+
+// Submit completes the instruction Train. The machine answers with another.
+type Submit struct {
+	Values  []float32         `json:"-"`       // Offer.Size of them
+	Work    protocol.Duration `json:"work"`    // of the forward and backward passes; 0: unknown
+	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
+	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
+}
+
+// Give delivers the state after a step whose instruction has asked for it. There is no answer.
+type Give struct{ State []byte }
+
+// Detach reports that the trainer is gone, or shares no further batch.
+type Detach struct{}
+
+// Effect is an output of a Machine.
+type Effect interface{ effect() }
+
+// Send passes a message to a link. A few bulk messages at most await Sent.
+type Send struct {
+	To      protocol.Peer
+	Message Message
+}
+
+// Disconnect closes a link, which the machine has already forgotten.
+type Disconnect struct{ Peer protocol.Peer }
+
+// Action is the kind of an Instruction.
+type Action string
+
+// Values of Action. All but the first two end the trainer's conversation about a step.
+const (
+	Describe Action = "describe" // repeat Begin with a Probe
+	Train    Action = "train"    // submit the gradient of Task
+	Apply    Action = "apply"    // take the step with Sum
+	Load     Action = "load"     // replace the state by State, and continue at Head
+	Alone    Action = "alone"    // train the script's batch, because there is no other peer
+	Whole    Action = "whole"    // train a batch in this peer's own order or, after a Submit, use that gradient
+)
+
+// Instruction answers the trainer.
+type Instruction struct {
+	Action  Action `json:"action"`
+	Task    Range  `json:"task,omitzero"`
+	Head    Head   `json:"head,omitzero"`      // after the step
+	Give    bool   `json:"give,omitempty"`     // another peer needs the state after the step
+	OwnData bool   `json:"own_data,omitempty"` // Whole: the same index may mean another sample at other peers
+
+	Sum   [][]float32 `json:"-"` // in consecutive chunks
+	State []byte      `json:"-"`
+}
+
+func (Wake) event()     {}
+func (View) event()     {}
+func (Linked) event()   {}
+func (Unlinked) event() {}
+func (Received) event() {}
+func (Sent) event()     {}
+func (Begin) event()    {}
+func (Submit) event()   {}
+func (Give) event()     {}
+func (Detach) event()   {}
+
+func (Send) effect()        {}
+func (Disconnect) effect()  {}
+func (Instruction) effect() {}

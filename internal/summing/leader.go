@@ -1,0 +1,60 @@
+package summing
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// patience is how long a peer waits for something whose time it cannot predict.
+const patience = 2 * protocol.Second
+
+// leader returns the peer whose plan applies to the head, or nil. Of several, the others resign.
+func (m *Machine) leader() *link {
+	return m.find(func(l *link) bool { return l.Plan != nil && l.Head == m.self.Head && l.follows() })
+}
+
+// isNextLeader reports whether this peer begins to lead. A leader stays one, because it is the first to have each new
+// head. Before the first sum, it gives the other trainers a moment to begin.
+func (m *Machine) isNextLeader() bool {
+	first := m.find(func(l *link) bool { return l.Head == m.self.Head && l.follows() })
+	isStarting := func(l *link) bool { return l.Head.Chain == 0 }
+	allBegun := len(m.group) > len(m.view.Peers) && m.find(isStarting) == nil
+	return first == m.self && (m.self.Last != nil || allBegun || m.passed(m.round.opened.Add(patience)))
+}
+
+func (m *Machine) resign() {
+	m.self.Plan = nil
+	m.round.agenda = nil
+}
+
+// lead updates the plan, and reports whether it has appended its sum.
+func (m *Machine) lead() bool {
+	if plan := m.plan(m.members()); !plan.equal(m.self.Plan) {
+		m.self.Plan = plan
+	}
+	plan := *m.self.Plan
+	m.contribute(&plan)
+	sum := m.collect(&plan)
+	if sum == nil {
+		return false
+	}
+	m.judge(&plan)
+	plan.Tasks = nil
+	m.append(record{Entry: &Entry{Parent: m.self.Head, Plan: plan, Checksum: checksumOf(sum...)}, sum: sum})
+	return true
+}
+
+// members returns the peers that are at the head or about to reach it, as far as all have links to each other. The
+// leader comes first.
+func (m *Machine) members() []*link {
+	members, last := []*link{m.self}, m.self.Last
+	for _, l := range m.group {
+		isCurrent := l.Head == m.self.Head || last != nil && l.Head == last.Parent
+		isCutOff := func(other *link) bool { return !l.reaches(other) }
+		if l != m.self && l.follows() && isCurrent && !slices.ContainsFunc(members, isCutOff) {
+			members = append(members, l)
+		}
+	}
+	return members
+}

@@ -1,0 +1,174 @@
+package summing
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/seed"
+)
+
+// link is what a peer knows about another while their link is up.
+type link struct {
+	Status // the latest
+	name   protocol.Peer
+	id     ID
+
+	told     Status       // of this peer
+	queue    []Message    // bulk messages that wait for the window
+	inFlight int          // those that await Sent
+	offered  map[Key]bool // the chunks of the current round that were queued
+
+	inbox     map[Key][]float32 // chunks of this round and the next
+	burst     burst
+	movedAt   protocol.Time // when its Head last changed
+	asked     Head          // in the last Ask
+	answer    Answer        // the last one
+	served    uint64        // the Serial of its last Request that this peer has answered
+	otherData bool          // its trainer has been seen to read other samples
+}
+
+const (
+	// window is the number of bulk messages behind which a status may have to wait.
+	window = 4
+	// maxBacklog bounds the inbox of a link, and the queue to which its requests are added, in gradients.
+	maxBacklog = 8
+)
+
+func newLink(name protocol.Peer) *link {
+	return &link{
+		name: name, id: ID(seed.Derive(0, string(name))), offered: map[Key]bool{}, inbox: map[Key][]float32{},
+	}
+}
+
+// reaches reports whether two peers both list the link between them.
+func (l *link) reaches(other *link) bool {
+	return slices.Contains(items(l.Links), other.id) && slices.Contains(items(other.Links), l.id)
+}
+
+// beginRound forgets the chunks that a peer at a step has no use for.
+func (l *link) beginRound(step uint64) {
+	clear(l.offered)
+	maps.DeleteFunc(l.inbox, func(k Key, _ []float32) bool { return !k.isDue(step) })
+}
+
+func (k Key) isDue(step uint64) bool { return k.Step == step || k.Step == step+1 }
+
+func (m *Machine) link(name protocol.Peer) *link {
+	if i := slices.IndexFunc(m.links, func(l *link) bool { return l.name == name }); i >= 0 {
+		return m.links[i]
+	}
+	return nil
+}
+
+func (m *Machine) addLink(name protocol.Peer) {
+	m.removeLink(name)
+	m.links = append(m.links, newLink(name))
+	slices.SortFunc(m.links, byID)
+	m.listLinks()
+}
+
+func (m *Machine) removeLink(name protocol.Peer) {
+	l := m.link(name)
+	if l == nil {
+		return
+	}
+	if l.id == m.self.Want.Donor {
+		m.cancelCopy()
+	}
+	m.links = filter(m.links, func(other *link) bool { return other != l })
+	m.log.gapUntil = m.self.Head.Step + 2
+	for _, other := range m.links { // their answers may have relied on chunks in its inbox
+		other.asked = Head{}
+	}
+	m.listLinks()
+}
+
+func (m *Machine) disconnect(l *link) {
+	m.removeLink(l.name)
+	m.emit(Disconnect{Peer: l.name})
+}
+
+func (m *Machine) listLinks() {
+	var ids []ID
+	for _, l := range m.links {
+		if slices.Contains(m.view.Peers, l.name) && len(ids) < MaxPeers-1 {
+			ids = append(ids, l.id)
+		}
+	}
+	m.self.Links = &ids
+	m.regroup()
+}
+
+func (m *Machine) receive(e Received) {
+	l := m.link(e.From)
+	if l == nil {
+		return
+	}
+	if status, ok := e.Message.(Status); ok {
+		if status.Head != l.Head {
+			l.movedAt = m.now
+		}
+		relinked := !slices.Equal(items(l.Links), items(status.Links))
+		if l.Status = status; relinked {
+			m.regroup()
+		}
+		m.compareData(l)
+	}
+	if !slices.Contains(m.group, l) {
+		return
+	}
+	switch message := e.Message.(type) {
+	case Chunk:
+		m.receiveChunk(l, message)
+	case Ask:
+		m.serve(l, message)
+	case Answer:
+		l.answer = message
+	case Copy:
+		m.receiveCopy(l, message)
+	}
+}
+
+func (m *Machine) receiveChunk(l *link, c Chunk) {
+	switch chunks := m.chunks(); {
+	case !c.isDue(m.self.Head.Step) || m.self.Head.Chain == 0:
+	case c.Index >= chunks.count || len(c.Values) != chunks.length(c.Index) || len(l.inbox) >= maxBacklog*chunks.count:
+		m.disconnect(l)
+	default:
+		l.inbox[c.Key] = c.Values
+		m.timeArrival(l, c.Vector, PayloadSize(c))
+	}
+}
+
+// offer sends a chunk of the current round, unless the peer has it. to may be nil or this peer.
+func (m *Machine) offer(to *link, c Chunk) {
+	switch {
+	case to == m.self:
+		to.inbox[c.Key] = c.Values
+	case to != nil && !to.offered[c.Key]:
+		to.offered[c.Key] = true
+		to.queue = append(to.queue, c)
+	}
+}
+
+func (m *Machine) handleSent(to protocol.Peer) {
+	if l := m.link(to); l != nil {
+		l.inFlight--
+		m.flush(l)
+	}
+}
+
+// flush sends this peer's status if it has changed, and as much of the queue as the window allows.
+func (m *Machine) flush(l *link) {
+	if l.told != m.self.Status && slices.Contains(items(m.self.Links), l.id) {
+		l.told = m.self.Status
+		m.emit(Send{To: l.name, Message: l.told})
+	}
+	for len(l.queue) > 0 && l.inFlight < window {
+		m.emit(Send{To: l.name, Message: l.queue[0]})
+		l.queue[0] = nil
+		l.queue = l.queue[1:]
+		l.inFlight++
+	}
+}

@@ -1,0 +1,154 @@
+package summing
+
+import "slices"
+
+// log holds the latest sums, for this peer's trainer and for peers that lag. Each follows the one before it, and the
+// last has led to the head.
+type log struct {
+	records  []record
+	gapUntil uint64 // a link may have lost chunks of the steps before this one
+}
+
+type record struct {
+	*Entry
+	sum [][]float32
+}
+
+// A log holds between minRecords and maxRecords sums, as far as maxLogBytes allows. It keeps spareLogBytes even if no
+// linked peer needs them, so that one with a small model returns from a pause without a copy.
+const (
+	minRecords, maxRecords = 3, 64
+	maxLogBytes            = 512 << 20
+	spareLogBytes          = 32 << 20
+)
+
+// head returns the state to which the sum leads.
+func (e *Entry) head() Head {
+	chain := hash(e.Parent.Chain, e.Plan.vector(e.Parent), uint64(e.Checksum))
+	return Head{Step: e.Parent.Step + 1, Depth: e.Parent.Depth + 1, Chain: chain}
+}
+
+// after returns the record that follows a head. Its Entry is nil if there is none.
+func (l *log) after(h Head) record {
+	if i := slices.IndexFunc(l.records, func(r record) bool { return r.Parent == h }); i >= 0 {
+		return l.records[i]
+	}
+	return record{}
+}
+
+// fitting returns the number of sums in some bytes.
+func (m *Machine) fitting(bytes int) int { return bytes / 4 / max(m.self.Offer.Size, 1) }
+
+func (m *Machine) capacity() int { return min(max(m.fitting(maxLogBytes), minRecords), maxRecords) }
+
+// restartLog begins an empty log at a head.
+func (m *Machine) restartLog(h Head) {
+	m.log = log{gapUntil: m.log.gapUntil}
+	m.self.Last = nil
+	m.copy.state = nil
+	m.trainer.next = h
+	m.moveHead(h)
+}
+
+func (m *Machine) append(r record) {
+	m.log.records = append(m.log.records, r)
+	m.self.Last = r.Entry
+	m.moveHead(r.head())
+}
+
+func (m *Machine) moveHead(h Head) {
+	m.self.Head = h
+	m.self.Plan = nil
+	m.round = round{opened: m.now}
+	m.cancelCopy()
+	m.checkFull()
+	m.self.beginRound(h.Step)
+	for _, l := range m.links {
+		l.beginRound(h.Step)
+	}
+}
+
+func (m *Machine) checkFull() {
+	m.self.Full = m.self.Head.Step-m.trainer.next.Step >= uint64(m.capacity())
+}
+
+// trimLog drops the sums that no peer will ask for. It keeps all that the trainer has yet to apply.
+func (m *Machine) trimLog() {
+	needed := m.trainer.next.Step
+	for _, l := range m.group {
+		needed = min(needed, max(l.Head.Step, l.Want.Step))
+	}
+	for records := &m.log.records; len(*records) > 0; *records = slices.Delete(*records, 0, 1) {
+		useful := (*records)[0].Parent.Step >= needed || len(*records) <= m.fitting(spareLogBytes)
+		if useful && len(*records) <= m.capacity() {
+			return
+		}
+	}
+}
+
+// entryAfter returns what the peer has said about the sum that follows a head, or nil.
+func (l *link) entryAfter(h Head) *Entry {
+	switch {
+	case l.answer.Parent == h:
+		return l.answer.Entry
+	case l.Last != nil && l.Last.Parent == h:
+		return l.Last
+	}
+	return nil
+}
+
+// source returns a peer whose log may have the sum that follows the head, or nil.
+func (m *Machine) source() (best *link) {
+	head := m.self.Head
+	for _, l := range m.group {
+		isAhead := l.Head.Chain != 0 && l.Head.Step > head.Step && l.Head.Depth-head.Depth == l.Head.Step-head.Step
+		lacks := l.answer == Answer{Parent: head}
+		switch {
+		case !isAhead || lacks:
+		case l.asked == head:
+			return l
+		case best == nil || l.entryAfter(head) != nil:
+			best = l
+		}
+	}
+	return best
+}
+
+// catchUp appends the next sum of another peer's log, and reports whether the machine's state has changed. A member of
+// that sum is sent its chunks by their owners, and any other peer asks for them.
+func (m *Machine) catchUp(source *link) bool {
+	head := m.self.Head
+	entry := source.entryAfter(head)
+	isMember := entry != nil && slices.Contains(entry.Plan.Members, m.self.id)
+	if entry != nil {
+		switch sum := m.collect(&entry.Plan); {
+		case sum == nil:
+		case checksumOf(sum...) == entry.Checksum:
+			m.append(record{Entry: entry, sum: sum})
+			m.countAbsence(!isMember && !m.self.Full, 1)
+			return true
+		default: // the peer needs a copy of the state
+			source.answer = Answer{Parent: head}
+			return true
+		}
+	}
+	isSent := isMember && head.Step >= m.log.gapUntil
+	if !isSent && source.asked != head {
+		source.asked = head
+		m.emit(Send{To: source.name, Message: Ask{Parent: head}})
+	}
+	return false
+}
+
+// serve answers a peer that lags.
+func (m *Machine) serve(l *link, ask Ask) {
+	r := m.log.after(ask.Parent)
+	if len(l.queue) > maxBacklog*len(r.sum) {
+		r = record{}
+	}
+	m.emit(Send{To: l.name, Message: Answer{Parent: ask.Parent, Entry: r.Entry}})
+	for i, values := range r.sum {
+		key := Key{Step: r.Parent.Step, Vector: r.Plan.vector(r.Parent), Index: i}
+		l.queue = append(l.queue, Chunk{Key: key, Values: values})
+	}
+}

@@ -1,0 +1,200 @@
+// Package summing lets peers compute the gradient of each batch together, so that all take the step of one machine. A
+// [Machine] is a pure function of state, time and event. Package node and package testnet/sim drive it beside the
+// peer's lifecycle, whose recipe exchanges nothing meanwhile.
+//
+// The peers replicate a log of sums. A leader divides the next batch into tasks (plan.go). Trainers submit their
+// gradients (trainer.go), and each peer with a task sums a slice of them and sends it to all (round.go). When the
+// leader has every slice, it appends the sum to its log, and the others verify and append it too (log.go).
+//
+// There is no quorum, because the survivor of two peers must go on. A partition therefore forks the log. Each fork is a
+// correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go). So does a joining
+// peer.
+//
+// Peers send their whole Status whenever it changes, and decide by the latest ones alone. A new leader needs nothing
+// from its predecessor. Links must deliver messages in order, or go down.
+package summing
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// Config configures a Machine.
+type Config struct {
+	Self   protocol.Peer
+	Forced bool // the peers share batches however little time that saves
+}
+
+// Machine is one peer. It is not safe for concurrent use, and no vector in an event or effect may be modified.
+type Machine struct {
+	config  Config
+	now     protocol.Time
+	wake    protocol.Time
+	effects []Effect
+
+	view  View
+	self  *link   // holds this peer's status, and the chunks that it sends to itself
+	links []*link // by ID
+	group []*link // self, and the links that both ends have in their views, by ID
+
+	trainer  trainer
+	log      log
+	round    round
+	copy     copying
+	verdict  verdict
+	division protocol.Division // of the last step
+}
+
+// New returns the machine of a peer without links.
+func New(c Config) *Machine {
+	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never}
+	m.regroup()
+	return m
+}
+
+// Step applies an event and returns the effects in order. The slice is valid until the next Step.
+func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
+	clear(m.effects)
+	m.effects = m.effects[:0]
+	m.now = now
+	if sent, ok := ev.(Sent); ok {
+		m.handleSent(sent.To)
+		return m.effects
+	}
+	m.dispatch(ev)
+	m.advance()
+	for _, l := range m.links {
+		m.flush(l)
+	}
+	return m.effects
+}
+
+func (m *Machine) dispatch(ev Event) {
+	switch e := ev.(type) {
+	case Wake:
+	case View:
+		m.setView(e)
+	case Linked:
+		m.addLink(e.Peer)
+	case Unlinked:
+		m.removeLink(e.Peer)
+	case Received:
+		m.receive(e)
+	case Begin:
+		m.handleBegin(e)
+	case Submit:
+		m.handleSubmit(e)
+	case Give:
+		m.handleGive(e)
+	case Detach:
+		m.detach()
+	default:
+		panic(fmt.Sprintf("summing: unknown event %T", ev))
+	}
+}
+
+// advance does all that the statuses and chunks allow.
+func (m *Machine) advance() {
+	m.self.Obstacle = m.ownObstacle()
+	if why := m.obstacle(); why != "" || !m.view.Training {
+		m.wake = protocol.Never
+		m.suspend(why)
+		return
+	}
+	m.checkDrift()
+	for {
+		m.wake = protocol.Never
+		progressed := m.self.follows() && m.extendLog()
+		if answered := m.answerTrainer(); !progressed && !answered {
+			break
+		}
+	}
+	m.trimLog()
+}
+
+// extendLog works on the next sum, and reports whether it should be called again.
+func (m *Machine) extendLog() bool {
+	leader := m.leader()
+	if leader != nil && leader != m.self {
+		m.resign()
+		m.cancelCopy()
+		m.contribute(leader.Plan)
+		return false
+	}
+	if source := m.source(); source != nil {
+		m.resign()
+		return m.catchUp(source)
+	}
+	if m.requestCopy() {
+		m.resign()
+		return false
+	}
+	if leader == nil && !m.isNextLeader() {
+		return false
+	}
+	return m.lead()
+}
+
+// Wake returns the time at which the driver must next deliver a Wake event.
+func (m *Machine) Wake() protocol.Time { return m.wake }
+
+// passed reports whether a time has come, and otherwise asks to be woken then.
+func (m *Machine) passed(t protocol.Time) bool {
+	if m.now < t {
+		m.wake = min(m.wake, t)
+	}
+	return m.now >= t
+}
+
+// Division says how the peers have divided the trainer's last batch, or why they have not.
+func (m *Machine) Division() protocol.Division { return m.division }
+
+// WholeStep returns the time that this peer would need for a step by itself, or 0 if that is unknown.
+func (m *Machine) WholeStep() protocol.Duration { return m.self.wholeStep() }
+
+func (m *Machine) setView(v View) {
+	for _, peer := range m.view.Peers {
+		if l := m.link(peer); l != nil && !slices.Contains(v.Peers, peer) {
+			m.disconnect(l)
+		}
+	}
+	if len(v.Peers) < len(m.view.Peers) { // the peer with the slow link may have left
+		m.verdict = verdict{}
+	}
+	m.view = v
+	m.listLinks()
+}
+
+// regroup runs whenever a peer's list of links has changed.
+func (m *Machine) regroup() {
+	m.group = []*link{m.self}
+	for _, l := range m.links {
+		if l.reaches(m.self) {
+			m.group = append(m.group, l)
+		}
+	}
+	slices.SortFunc(m.group, byID)
+	m.round.attempt = attempt{} // a new link has not got this peer's chunks
+}
+
+func byID(a, b *link) int { return cmp.Compare(a.id, b.id) }
+
+// find returns the first peer of the group for which a condition holds, or nil.
+func (m *Machine) find(holds func(*link) bool) *link {
+	if i := slices.IndexFunc(m.group, holds); i >= 0 {
+		return m.group[i]
+	}
+	return nil
+}
+
+func (m *Machine) peer(id ID) *link { return m.find(func(l *link) bool { return l.id == id }) }
+
+func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
+
+// filter returns the items for which a condition holds, in a new slice.
+func filter[T any](items []T, holds func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !holds(item) })
+}

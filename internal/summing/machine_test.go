@@ -1,0 +1,159 @@
+package summing
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/vec"
+)
+
+// The storms have whole peers fail. Here single links do, and some loops cannot repeat work.
+func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
+	for seed := range testkit.Scale[uint64](16, 2000) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			repeats := seed%2 == 0
+			n := newNetwork(t, seed, 2+int(seed/2%4), repeats)
+			const faults = 5
+			for range faults {
+				pair := n.random.Perm(len(n.peers))
+				p, q, length := n.peers[pair[0]], n.peers[pair[1]], n.upTo(n.upTo(5*protocol.Second))
+				fault := []func(){
+					func() { n.cut(p, q); n.after(length, func() { n.link(p, q) }) },
+					func() { n.cut(p, q); n.link(p, q) },
+					func() { p.delay = length },
+					func() { n.kill(n.peers[max(pair[0], 1)]) },
+				}[n.random.IntN(4)]
+				n.after(n.upTo(6*protocol.Second), fault)
+			}
+			if n.run(); repeats {
+				n.requireMissed(0)
+			} else {
+				n.requireMissed(faults * testParts)
+			}
+		})
+	}
+}
+
+func TestHealthyPeersTrainOneTaskInEachStepAndCopyNothing(t *testing.T) {
+	for _, repeats := range []bool{false, true} {
+		n := newNetwork(t, 1, 3, repeats)
+		n.run()
+		n.requireMissed(0)
+		for _, p := range n.peers {
+			if p.actions[Train] != testSteps || p.actions[Load] > 0 || p.head != n.peers[0].head {
+				t.Errorf("%s ends at %+v after %v", p.name, p.head, p.actions)
+			}
+		}
+	}
+}
+
+func TestOnlyNaNAtSeveralPeersReachesTheSum(t *testing.T) {
+	for broken := range 3 {
+		n := newNetwork(t, 1, 3, true)
+		n.peers[broken].broken = true
+		n.run()
+		n.requireMissed(0)
+	}
+	n := newNetwork(t, 1, 2, true)
+	n.peers[0].broken, n.peers[1].broken = true, true
+	if n.run(); n.peers[0].head.Step != testSteps || vec.Finite(n.peers[0].counts) {
+		t.Errorf("two peers with NaN end at %+v with %v", n.peers[0].head, n.peers[0].counts)
+	}
+}
+
+func TestAReplicaIsCopiedOnlyBeyondRounding(t *testing.T) {
+	for offset, want := range map[float32]int{float32Tolerance / 2: 0, 2 * float32Tolerance: 1} {
+		n := newNetwork(t, 1, 3, true)
+		last := slices.MaxFunc(n.peers, func(p, q *testPeer) int { return byID(p.self, q.self) })
+		n.after(protocol.Second, func() { last.offset = offset })
+		n.run()
+		n.requireMissed(0)
+		if last.actions[Load] != want {
+			t.Errorf("at a distance of %v, it has had %v", offset, last.actions)
+		}
+	}
+}
+
+func TestASumWithOtherBytesIsNotApplied(t *testing.T) {
+	n := newNetwork(t, 1, 2, true)
+	n.after(protocol.Second, func() {
+		p := n.peers[slices.IndexFunc(n.peers, func(p *testPeer) bool { return p.self.Plan == nil })]
+		p.attemptOf(p.leader().Plan).sum = [][]float32{make([]float32, minChunk)}
+	})
+	n.run()
+	n.requireMissed(0)
+	if loads := n.peers[0].actions[Load] + n.peers[1].actions[Load]; loads != 1 {
+		t.Errorf("%d copies of the state", loads)
+	}
+}
+
+func TestAPeerDoesNotWaitForEverForAHungDonor(t *testing.T) {
+	n := newNetwork(t, 1, 2, true)
+	hung, other := n.peers[0], n.peers[1]
+	n.after(0, func() { n.step(hung, Begin{Offer: hung.offer, Depth: 1000, Probe: &Probe{}, Origin: 1}) })
+	hung.delay = 2 * hungAfter
+	n.after(hung.delay, func() { n.agenda = nil })
+	if n.run(); other.head.Step != testSteps || other.actions[Load] > 0 {
+		t.Errorf("it ends at %+v after %v", other.head, other.actions)
+	}
+}
+
+func TestCoverHasTheMostParts(t *testing.T) {
+	tasks := []Task{{1, Range{0, 3}}, {2, Range{2, 3}}, {3, Range{0, 2}}, {4, Range{6, 1}}, {5, Range{6, 1}}}
+	got := cover(tasks)
+	if !slices.Equal(got, []Task{tasks[2], tasks[1], tasks[3]}) || !slices.Equal(gaps(got, 8), []Range{{5, 1}, {7, 1}}) {
+		t.Errorf("got %v with gaps %v", got, gaps(got, 8))
+	}
+}
+
+// FuzzMessages passes what Read accepts to a peer in the middle of a step. All that it sends must stay valid.
+func FuzzMessages(f *testing.F) {
+	offer := Offer{Size: 2, MicroBatches: 2, Repeats: true}
+	begin := Begin{Offer: offer, Probe: &Probe{Weights: []float32{1}}, Origin: 1}
+	head, own, other := Head{Chain: hash(1, 0, 0)}, newLink("a").id, newLink("b").id
+	terms := []Task{{own, Range{0, 1}}, {other, Range{1, 1}}}
+	plan := Plan{Unit: 1, Tasks: terms, Terms: terms, Members: []ID{other, own}}
+	entry := &Entry{Parent: head, Plan: plan}
+	idle := Status{Links: &[]ID{own}, Head: head, At: head, Offer: offer, Phase: Waiting}
+	idle.Results = &[]Result{{Range: Range{1, 1}}}
+	leads, ahead := idle, idle
+	leads.Plan = &plan
+	ahead.Head, ahead.Last = entry.head(), entry
+	for _, messages := range [][]Message{
+		{idle, Chunk{Key{Vector: terms[1].vector(head)}, []float32{1, 2}}, Ask{head}},
+		{leads, Chunk{Key{Vector: plan.vector(head)}, []float32{1, 2}}, ahead},
+		{ahead, Answer{Parent: head}, Copy{Serial: 1, Head: ahead.Head, Last: true, Data: []byte{1}}},
+	} {
+		var encoded bytes.Buffer
+		for _, m := range messages {
+			_ = Write(&encoded, m) // a buffer does not fail
+		}
+		f.Add(encoded.Bytes())
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		events := []Event{View{Peers: []protocol.Peer{"b"}, Training: true}, Linked{"b"}, begin}
+		for in := bytes.NewReader(data); ; {
+			m, err := Read(in)
+			if err != nil {
+				break
+			}
+			events = append(events, Received{From: "b", Message: m})
+		}
+		m := New(Config{Self: "a"})
+		for i := 0; i < len(events); i++ {
+			for _, effect := range m.Step(protocol.Time(partTime)*protocol.Time(i), events[i]) {
+				if s, ok := effect.(Send); ok && (!s.Message.valid() || Write(io.Discard, s.Message) != nil) {
+					t.Fatalf("it sends %+v", s.Message)
+				}
+				if instruction, _ := effect.(Instruction); instruction.Action == Train {
+					events = slices.Insert(events, i+1, Event(Submit{Values: []float32{3, 4}, Work: 1, Repeats: true}))
+				}
+			}
+		}
+	})
+}

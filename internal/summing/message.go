@@ -1,0 +1,276 @@
+package summing
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/floats"
+)
+
+// Message is sent from one peer to another. It is one of Status, Chunk, Ask, Answer and Copy.
+type Message interface{ valid() bool }
+
+// Limits of a message.
+const (
+	MaxPeers   = 64      // that share a batch
+	MaxSize    = 1 << 31 // values in a gradient
+	maxTasks   = 1024
+	maxProbe   = 128 // numbers in each list of a Probe
+	maxText    = 400
+	maxTime    = 1e6 * protocol.Second
+	maxChunk   = 1 << 16 // values
+	maxPayload = 4 * maxChunk
+)
+
+// ID is a hash of a peer's name.
+type ID uint64
+
+// Head identifies the state of a trainer between two steps.
+type Head struct {
+	Step  uint64 `json:"step"`  // the position on the run's clock
+	Depth uint64 `json:"depth"` // the steps that the optimizer's state has been through
+	// Chain is a hash of a first state and of all sums since. It is 0 while the trainer takes whole batches.
+	Chain uint64 `json:"chain"`
+}
+
+// beats reports whether a peer at other gives up its state for h. The position does not come first, because a joining
+// peer may have the latest parameters with a new optimizer.
+func (h Head) beats(other Head) bool {
+	if h.Chain == 0 {
+		return h.Depth > other.Depth
+	}
+	return cmp.Or(
+		cmp.Compare(other.Depth, h.Depth),
+		cmp.Compare(h.Step, other.Step),
+		cmp.Compare(h.Chain, other.Chain),
+	) < 0
+}
+
+func (h Head) valid() bool { return max(h.Step, h.Depth) <= protocol.MaxPosition }
+
+// Offer describes the full batch of a trainer.
+type Offer struct {
+	Size         int    `json:"size"` // of the vector that it submits
+	MicroBatches int    `json:"micro_batches"`
+	Rows         int    `json:"rows,omitempty"`    // in all of them; 0: unknown
+	Splits       bool   `json:"splits,omitempty"`  // it can train some of the rows of a micro-batch
+	Total        uint64 `json:"total,omitempty"`   // the position at which its loop ends
+	Eager        bool   `json:"eager,omitempty"`   // its loop needs a task in every step
+	Repeats      bool   `json:"repeats,omitempty"` // it can take several tasks in a step
+	NoGain       bool   `json:"no_gain,omitempty"` // whole batches would save no time
+}
+
+// Parts returns the length of the Range that is the whole batch: its rows if they are known, or else its micro-batches.
+func (o Offer) Parts() int { return cmp.Or(o.Rows, o.MicroBatches) }
+
+func (o Offer) layout() protocol.Layout {
+	return protocol.Layout{MicroBatches: o.MicroBatches, Rows: o.Rows, Splits: o.Splits}
+}
+
+func (o Offer) valid() bool {
+	return o.Size > 0 && int64(o.Size) <= MaxSize && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
+}
+
+// Valid reports whether all numbers are within their limits.
+func (b Begin) Valid() bool {
+	return b.Offer.valid() && max(b.Step, b.Clock, b.Depth) < protocol.MaxPosition && b.Probe.valid()
+}
+
+// Probe holds what trainers compare before a step.
+type Probe struct {
+	Weights   []float32 `json:"weights"`   // a sample of the parameters
+	Tolerance float64   `json:"tolerance"` // the distance that rounding explains, as a share of the sample's length
+	// Data holds sums over the first samples of a pass, or 0 for a random value. It is comparable if Pass is equal.
+	Data []float32 `json:"data"`
+	Pass uint64    `json:"pass"`
+}
+
+func (p *Probe) valid() bool { return p == nil || max(len(p.Weights), len(p.Data)) <= maxProbe }
+
+// Range is a part of a batch; see Offer.Parts.
+type Range struct {
+	First int `json:"first"`
+	Count int `json:"count"`
+}
+
+func (r Range) end() int { return r.First + r.Count }
+
+func (r Range) within(parts int) bool {
+	return r.First >= 0 && r.First < parts && r.Count > 0 && r.Count <= parts-r.First
+}
+
+// Task is a part of a batch at one peer.
+type Task struct {
+	Peer ID
+	Range
+}
+
+// Plan is the leader's decision about the sum that follows its head.
+type Plan struct {
+	Unit    int    // the parts in the smallest task
+	Tasks   []Task // those of backups overlap others
+	Terms   []Task // whose gradients are added, in this order; empty while that is undecided
+	Members []ID   // who is sent the sum
+}
+
+func (p *Plan) equal(other *Plan) bool {
+	return other != nil && p.Unit == other.Unit && slices.Equal(p.Tasks, other.Tasks) &&
+		slices.Equal(p.Terms, other.Terms) && slices.Equal(p.Members, other.Members)
+}
+
+func (p *Plan) within(parts int) bool {
+	if p == nil {
+		return true
+	}
+	outside := func(t Task) bool { return !t.within(parts) }
+	return p.Unit > 0 && p.Unit <= parts && len(p.Members) <= MaxPeers && max(len(p.Tasks), len(p.Terms)) <= maxTasks &&
+		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside)
+}
+
+// Entry describes a sum in the log.
+type Entry struct {
+	Parent   Head
+	Plan     Plan // without Tasks
+	Checksum uint32
+}
+
+func (e *Entry) valid() bool { return e == nil || e.Parent.valid() && e.Plan.within(protocol.MaxRows) }
+
+// Phase is what a trainer is doing.
+type Phase int
+
+// Values of Phase.
+const (
+	Absent  Phase = iota // there is none, or its peer has stopped training
+	Between              // it runs its optimizer, evaluates, or trains a whole batch
+	Waiting              // for an instruction
+	Working              // on a task
+)
+
+// Result is a gradient that a peer holds.
+type Result struct {
+	Range
+	Work   protocol.Duration
+	Faulty bool `json:",omitempty"`
+}
+
+// Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
+type Status struct {
+	Links    *[]ID  // that are up and in its view
+	Obstacle string `json:",omitempty"` // why no peer may share batches
+
+	Head Head    // of its log
+	Last *Entry  `json:",omitempty"` // that has led to Head
+	Full bool    `json:",omitempty"` // it appends no sum until its trainer has applied one
+	Plan *Plan   `json:",omitempty"` // set if it leads
+	Want Request `json:",omitzero"`
+
+	// The remaining fields describe its trainer.
+	Offer   Offer `json:",omitzero"`
+	Phase   Phase
+	At      Head // its state, which is Head or precedes it
+	Cost    protocol.Cost
+	Whole   protocol.Duration // like Cost.Work, but only from whole micro-batches; 0: not timed twice
+	Faulty  bool              `json:",omitempty"` // its last result was
+	Probe   *Probe            `json:",omitempty"` // from its last Begin
+	Probed  uint64            // At.Chain at that time
+	Doing   Range             `json:",omitzero"`
+	Results *[]Result         `json:",omitempty"` // in the step at At
+	Spent   bool              `json:",omitempty"` // it takes no further task in that step
+}
+
+func (s Status) valid() bool {
+	inTime := func(d protocol.Duration) bool { return d >= 0 && d <= maxTime }
+	parts := s.Offer.Parts()
+	malformed := func(r Result) bool { return !r.within(parts) || !inTime(r.Work) }
+	hasOffer := s.Offer.valid() || s.Offer == Offer{} && s.Phase == Absent
+	return hasOffer && s.Phase >= Absent && s.Phase <= Working && isText(s.Obstacle) &&
+		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
+		inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && (s.Phase != Working || s.Doing.within(parts)) &&
+		len(items(s.Results)) <= maxTasks && !slices.ContainsFunc(items(s.Results), malformed)
+}
+
+// isText reports whether a terminal can show a text as it is.
+func isText(text string) bool {
+	return len(text) <= maxText && !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+// follows reports whether the peer would append the sum that follows its head.
+func (s *Status) follows() bool { return s.Phase != Absent && s.Head.Chain != 0 && !s.Full }
+
+func (s *Status) wholeStep() protocol.Duration {
+	if s.Cost.Work == 0 {
+		return 0
+	}
+	return s.Cost.Fixed + cmp.Or(s.Whole, s.Cost.Work)
+}
+
+func items[T any](list *[]T) []T {
+	if list == nil {
+		return nil
+	}
+	return *list
+}
+
+// Request asks a donor for the state of its trainer, at a step or later.
+type Request struct {
+	Donor  ID
+	Step   uint64
+	Serial uint64 // tells the requests of a peer apart
+}
+
+// Key names a chunk.
+type Key struct {
+	Step   uint64
+	Vector uint64 // identifies a task's gradient or a plan's sum
+	Index  int
+}
+
+// Chunk is a part of a gradient or of a sum.
+type Chunk struct {
+	Key
+	Values []float32 `json:"-"`
+}
+
+func (c Chunk) valid() bool { return c.Index >= 0 && len(c.Values) > 0 }
+
+// Ask requests the sum that follows a head.
+type Ask struct{ Parent Head }
+
+func (Ask) valid() bool { return true }
+
+// Answer precedes the chunks of that sum. It has no Entry if the sender's log lacks it.
+type Answer struct {
+	Parent Head
+	Entry  *Entry
+}
+
+func (a Answer) valid() bool { return a.Entry == nil || a.Entry.valid() && a.Entry.Parent == a.Parent }
+
+// Copy is the next part of a trainer's state.
+type Copy struct {
+	Serial uint64 // of the Request
+	Head   Head
+	Last   bool   `json:",omitempty"`
+	Data   []byte `json:"-"`
+}
+
+func (c Copy) valid() bool { return c.Head.valid() && c.Head.Chain != 0 }
+
+// IsBulk reports whether the driver answers a message with Sent.
+func IsBulk(m Message) bool { return PayloadSize(m) > 0 }
+
+// PayloadSize returns the bytes of a gradient or state in a message.
+func PayloadSize(m Message) int { return len(payloadOf(m)) }
+
+func payloadOf(m Message) []byte {
+	switch m := m.(type) {
+	case Chunk:
+		return floats.Bytes(m.Values)
+	case Copy:
+		return m.Data
+	}
+	return nil
+}

@@ -1,0 +1,226 @@
+package summing
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/floats"
+)
+
+const (
+	testParts = 6
+	testSteps = 30
+	partTime  = protocol.Second / 10
+)
+
+// network runs machines whose messages are encoded, with trainers whose model counts the parts that it has applied.
+type network struct {
+	t      *testing.T
+	random *rand.Rand
+	now    protocol.Time
+	agenda []action
+	peers  []*testPeer
+	pipes  map[[2]*testPeer]*pipe // by sender and receiver
+}
+
+type action struct {
+	at protocol.Time
+	do func()
+}
+
+type pipe struct{ arrival protocol.Time }
+
+type testPeer struct {
+	*Machine
+	name    protocol.Peer
+	offer   Offer
+	head    Head
+	counts  []float32         // by step and part
+	offset  float32           // on its probe, until it loads a state
+	delay   protocol.Duration // of its next task
+	broken  bool              // its gradients are NaN
+	dead    bool
+	actions map[Action]int
+	wake    protocol.Time
+}
+
+func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
+	t.Helper()
+	n := &network{t: t, random: rand.New(rand.NewPCG(seed, 0)), pipes: map[[2]*testPeer]*pipe{}}
+	for i := range peers {
+		name := protocol.Peer(fmt.Sprint("p", i))
+		n.peers = append(n.peers, &testPeer{
+			Machine: New(Config{Self: name, Forced: true}), name: name, actions: map[Action]int{},
+			offer:  Offer{Size: 2*minChunk + testParts, MicroBatches: testParts, Repeats: repeats, Eager: !repeats},
+			counts: make([]float32, testSteps*testParts),
+		})
+	}
+	for i, p := range n.peers {
+		n.step(p, n.viewOf(p))
+		for _, q := range n.peers[:i] {
+			n.link(p, q)
+		}
+		n.begin(p, 1)
+	}
+	return n
+}
+
+func (n *network) viewOf(p *testPeer) View {
+	v := View{Training: true}
+	for _, q := range filter(n.peers, func(q *testPeer) bool { return q != p }) {
+		v.Peers = append(v.Peers, q.name)
+	}
+	return v
+}
+
+func (n *network) after(wait protocol.Duration, do func()) {
+	at := n.now.Add(wait)
+	i := sort.Search(len(n.agenda), func(i int) bool { return n.agenda[i].at > at })
+	n.agenda = slices.Insert(n.agenda, i, action{at, do})
+}
+
+func (n *network) upTo(limit protocol.Duration) protocol.Duration {
+	return limit.Times(n.random.Float64())
+}
+
+func (n *network) run() {
+	for len(n.agenda) > 0 {
+		next := n.agenda[0]
+		n.agenda = n.agenda[1:]
+		n.now = next.at
+		next.do()
+	}
+}
+
+func (n *network) link(p, q *testPeer) {
+	if !p.dead && !q.dead {
+		n.pipes[[2]*testPeer{p, q}], n.pipes[[2]*testPeer{q, p}] = &pipe{}, &pipe{}
+		n.step(p, Linked{Peer: q.name})
+		n.step(q, Linked{Peer: p.name})
+	}
+}
+
+// cut loses the messages under way. Each end notices that at a time of its own.
+func (n *network) cut(p, q *testPeer) {
+	for _, ends := range [][2]*testPeer{{p, q}, {q, p}} {
+		delete(n.pipes, ends)
+		n.after(n.upTo(partTime), func() {
+			if n.pipes[ends] == nil {
+				n.step(ends[0], Unlinked{Peer: ends[1].name})
+			}
+		})
+	}
+}
+
+func (n *network) kill(p *testPeer) {
+	p.dead = true
+	for _, q := range n.peers {
+		n.cut(p, q)
+	}
+}
+
+func (n *network) step(p *testPeer, ev Event) {
+	if p.dead {
+		return
+	}
+	for _, effect := range p.Step(n.now, ev) {
+		switch e := effect.(type) {
+		case Send:
+			n.send(p, n.peers[e.To[1]-'0'], e.Message)
+		case Instruction:
+			n.after(0, func() { n.obey(p, e) })
+		case Disconnect:
+			n.t.Errorf("%s has closed its link to %s", p.name, e.Peer)
+		}
+	}
+	if at := p.Wake(); at != protocol.Never && at != p.wake {
+		p.wake = at
+		n.after(at.Sub(n.now), func() { n.step(p, Wake{}) })
+	}
+}
+
+func (n *network) send(p, q *testPeer, m Message) {
+	var encoded bytes.Buffer
+	_ = Write(&encoded, m) // Read fails too
+	decoded, err := Read(&encoded)
+	if err != nil {
+		n.t.Fatalf("%+v: %v", m, err)
+	}
+	ends := [2]*testPeer{p, q}
+	if l := n.pipes[ends]; l != nil {
+		l.arrival = max(l.arrival, n.now.Add(n.upTo(partTime/4)))
+		n.after(l.arrival.Sub(n.now), func() {
+			if n.pipes[ends] != l {
+				return
+			}
+			if n.step(q, Received{From: p.name, Message: decoded}); IsBulk(m) {
+				n.step(p, Sent{To: q.name})
+			}
+		})
+	}
+}
+
+func (n *network) begin(p *testPeer, origin uint64) {
+	if p.head.Step == testSteps {
+		n.step(p, Detach{})
+		return
+	}
+	probe := &Probe{Weights: []float32{1 + p.offset}, Tolerance: float32Tolerance}
+	n.step(p, Begin{Offer: p.offer, Step: p.head.Step, Depth: p.head.Depth, Probe: probe, Origin: origin})
+}
+
+func (n *network) obey(p *testPeer, i Instruction) {
+	switch p.actions[i.Action]++; i.Action {
+	case Train:
+		n.train(p, i.Task)
+		return
+	case Apply:
+		sum := slices.Concat(i.Sum...)
+		if !p.broken && !slices.Equal(sum[:testParts], sum[len(sum)-testParts:]) {
+			n.t.Errorf("the chunks of step %d at %s are of different sums", p.head.Step, p.name)
+		}
+		copy(p.counts[p.head.Step*testParts:], sum[:testParts])
+	case Load:
+		_, _ = binary.Decode(i.State, binary.LittleEndian, p.counts) // the test compares them
+		p.offset = 0
+	default:
+		return
+	}
+	if p.head = i.Head; i.Give {
+		n.step(p, Give{State: slices.Clone(floats.Bytes(p.counts))})
+	}
+	n.after(n.upTo(partTime/10), func() { n.begin(p, 0) })
+}
+
+func (n *network) train(p *testPeer, task Range) {
+	value := float32(1)
+	if p.broken {
+		value = float32(math.NaN())
+	}
+	submit := Submit{Values: make([]float32, p.offer.Size), Faulty: p.broken, Repeats: p.offer.Repeats}
+	for part := task.First; part < task.end(); part++ {
+		submit.Values[part] = value
+		submit.Values[p.offer.Size-testParts+part] = value
+		submit.Work += partTime + n.upTo(partTime/4)
+	}
+	n.after(submit.Work+p.delay, func() { n.step(p, submit) })
+	p.delay = 0
+}
+
+// requireMissed checks that all peers that live have ended, with no part twice and at most some missing.
+func (n *network) requireMissed(limit int) {
+	n.t.Helper()
+	for _, p := range n.peers {
+		missed := len(filter(p.counts, func(c float32) bool { return c != 1 }))
+		if !p.dead && (p.head.Step != testSteps || missed > limit || !(slices.Max(p.counts) <= 1)) {
+			n.t.Errorf("%s ends at step %d without %d parts: %+v", p.name, p.head.Step, missed, p.self.Status)
+		}
+	}
+}
