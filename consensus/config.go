@@ -97,7 +97,6 @@ func (c Config) exchange() exchange.Config {
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: len(c.Params) + c.InPlace,
 		Seed: c.Seed, Join: c.Join, SaveEvery: c.SaveEvery, Split: c.Split, Samples: c.Samples, Clocked: o.Clocked,
 		LocalSteps: o.LocalSteps, EqualWeights: o.Weights == Constant, RateCap: o.RateCap, Attackers: o.Attackers,
-		Shares: o.Clocked && o.Batches.MayShare(), ForcesSharing: o.Batches == SharedBatches,
 	}
 }
 

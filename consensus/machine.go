@@ -216,9 +216,4 @@ func (m *Machine) FinalAverage(own []float32, finals map[Peer][]float32) (x []fl
 func (m *Machine) Admits(x []float32) bool { return m.engine != nil && m.engine.Admits(x) }
 
 // Waiting reports whether the peer has ended a block, and waits for its neighbours before the next.
-func (m *Machine) Waiting() bool {
-	if m.engine == nil {
-		return m.exchange.Waiting()
-	}
-	return m.engine.Waiting()
-}
+func (m *Machine) Waiting() bool { return m.engine != nil && m.engine.Waiting() }

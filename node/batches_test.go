@@ -29,7 +29,8 @@ func TestBuiltinPeersShareTheRowsOfEachBatch(t *testing.T) {
 			<-p.done
 			check(t, p.err)
 			text := said[i].text()
-			shared := strings.Contains(text, "2 peers divide the 32 rows") && !strings.Contains(text, "not much shorter")
+			shared := strings.Contains(text, "2 peers divide the 32 rows") && !strings.Contains(text, "not much shorter") &&
+				strings.Contains(text, "sharing batches with 1 neighbour")
 			if !shared || !slices.Equal(p.result.Params, peers[0].result.Params) {
 				t.Errorf("peer %d did not share to the end, or has another model:\n%s", i, text)
 			}

@@ -15,7 +15,6 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.fetchBuffers(e)
 	case consensus.Train:
 		if l.trains() {
-			l.report.Division(e.Division)
 			if l.beginBlock(e); l.scores != nil {
 				l.evaluator.shared = e.Params
 			}

@@ -83,6 +83,9 @@ func (n *Node) advisorySettings() string {
 	if n.clocked() {
 		text += " " + wire.CarriesPosition
 	}
+	if n.hub != nil {
+		text += " " + sumsSetting
+	}
 	if n.weight > 0 {
 		text += " " + wire.Samples(n.weight)
 	}

@@ -83,6 +83,9 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	if n.external != nil {
 		n.external.Resume(n.machine.ModelPosition())
 	}
+	if n.local != nil && n.hub != nil {
+		n.local.ShareBatches(n.hub.Attach(), uint64(n.machine.ModelPosition()))
+	}
 	go n.worker.Run()
 	l.start()
 	if n.board != nil {
@@ -179,6 +182,7 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 	if l.external != nil { // before an effect lets the worker save the model
 		l.external.SetClock(l.machine.Position(), l.machine.ModelPosition())
 	}
+	l.updateSums()
 	mixed := false
 	for _, effect := range effects {
 		l.apply(effect)

@@ -47,7 +47,9 @@ func (n *Node) openMesh() error {
 	if n.speaker != nil {
 		mesh.Sites = n.speaker.Answer
 	}
-	n.mesh, err = gossip.Open(mesh)
+	if n.mesh, err = gossip.Open(mesh); err == nil && n.hub != nil {
+		n.mesh.ServeSums(n.hub.Serve)
+	}
 	return explainListen(err)
 }
 

@@ -58,6 +58,7 @@ func (l *loop) onLinkUp(e gossip.Up) {
 	l.members.SetName(e.Peer, e.Name)
 	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
 	l.report.LinkUp(e)
+	l.noteSums(e)
 	l.step(l.joined(e))
 }
 
@@ -69,6 +70,7 @@ func (l *loop) onLinkDown(e gossip.Down) {
 		l.report.Left(e)
 	}
 	l.step(consensus.Left{Peer: e.Peer, Cause: l.departure(e)})
+	delete(l.withoutSums, e.Peer)
 	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
 		l.onMembersChanged()
 	}

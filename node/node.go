@@ -74,6 +74,7 @@ type Node struct {
 	network
 	training
 	speaking
+	sharing
 	observers
 
 	machine *lifecycle.Machine
@@ -202,6 +203,7 @@ func (n *Node) recycle(e consensus.Estimate) {
 // Close releases the resources of a node on which Run was not called.
 func (n *Node) Close() {
 	n.used.Store(true)
+	n.hub.Close()
 	if n.mesh != nil {
 		if err := n.inBackground("the network", n.meshTimeout, n.mesh.Close)(); err != nil {
 			n.options.Say("close the network: %v", err)

@@ -182,6 +182,7 @@ func (l *loop) shutDown() (Result, error) {
 	if l.store != nil {
 		errs = append(errs, l.store.Close())
 	}
+	l.hub.Close()
 	l.closeSpeaker()
 	l.closeIdentity()
 	return result, errors.Join(errs...)

@@ -45,6 +45,7 @@ type training struct {
 
 // openTraining sets up the model and its worker.
 func (n *Node) openTraining() error {
+	n.openSums()
 	switch {
 	case n.config.Worker.Kind == config.KindBuiltin && n.options.Model == nil:
 		return n.openBuiltin()

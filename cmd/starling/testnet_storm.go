@@ -14,7 +14,7 @@ import (
 // newTestnetStorm returns `starling testnet storm`.
 func newTestnetStorm() *cobra.Command {
 	var first, count uint64
-	var smallest, meetings, recipes bool
+	var smallest, meetings, recipes, sums bool
 	cmd := &cobra.Command{
 		Use: "storm", Short: "test random networks with random faults", Args: arguments(0, 0),
 		Long: "Generates a job with the settings of a new run from each seed, and runs it in\n" +
@@ -36,8 +36,9 @@ func newTestnetStorm() *cobra.Command {
 		"print the smallest failing manifest; implies --recipes")
 	cmd.Flags().BoolVar(&recipes, "recipes", false, "test all recipes and options, without a clock")
 	cmd.Flags().BoolVar(&meetings, "meetings", false, "test models with different histories")
-	cmd.MarkFlagsMutuallyExclusive("smallest", "meetings")
-	cmd.MarkFlagsMutuallyExclusive("recipes", "meetings")
+	cmd.Flags().BoolVar(&sums, "sums", false, "test that shared batches end with the model of one machine")
+	cmd.MarkFlagsMutuallyExclusive("smallest", "meetings", "sums")
+	cmd.MarkFlagsMutuallyExclusive("recipes", "meetings", "sums")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s := &stormLog{
 			cmd: cmd, count: count, next: first, ahead: map[uint64]bool{},
@@ -45,6 +46,9 @@ func newTestnetStorm() *cobra.Command {
 		}
 		campaign := storm.Jobs
 		switch {
+		case sums:
+			campaign = storm.Sums
+			s.command += " --sums"
 		case meetings:
 			campaign = storm.Meetings
 			s.command += " --meetings"

@@ -17,7 +17,6 @@ type clock struct {
 	// step, and only Rewind lowers it.
 	position float64
 	model    float64
-	trained  float64 // the clock after the last shared step, which Place makes visible; see Shares
 
 	stays bool // see Stay
 }
@@ -58,10 +57,6 @@ func (j *Job) reported() float64 {
 // Place records the position that the recipe gives for the model. See Config.Placed.
 func (j *Job) Place(position float64) {
 	if j.placed() {
-		j.advance(j.trained)
-		if j.keepsStep(position) {
-			position = min(position, j.position)
-		}
 		j.moveModel(position)
 	}
 }
@@ -76,7 +71,7 @@ func (j *Job) Rewind(position float64) {
 	j.position = position
 	j.model = position
 	j.witnessed = position
-	j.trained = 0
+	j.shared = 0
 }
 
 // Adopt records that the peer has taken the model of a donor whose clock read position. It then believes the first
@@ -185,7 +180,7 @@ func (j *Job) countBlock(steps int, slowness float64) {
 	worth := j.Worth(steps)
 	switch {
 	case j.Shares():
-		j.trained = j.sharedEnd() + float64(steps-1)
+		j.countShared()
 	case j.placed():
 		j.advance(j.block.At(steps-1) + max(j.stride(), j.hurry))
 	default:

@@ -15,8 +15,6 @@ type gain struct {
 	sketch   sketch
 	losses   lossWatch
 
-	direction []float32 // the last shared update over its learning rate, at the positions of the sample
-
 	averaged bool
 	lastMix  protocol.Time // with a new estimate; 0: there was none since the start
 	// These are sums over the recent exchanges.
@@ -126,9 +124,6 @@ func (j *Job) Similarity() float64 {
 		return slow
 	}
 	slices.SortStableFunc(all, func(a, b float64) int { return cmp.Compare(math.Abs(a), math.Abs(b)) })
-	if j.Shares() { // up to half of them may train the same part as this peer
-		return all[(len(all)-1)/2]
-	}
 	return all[len(all)/2]
 }
 
@@ -136,23 +131,14 @@ func (j *Job) Similarity() float64 {
 func (j *Job) recordBlock(done protocol.Trained, slowness float64) {
 	j.peakRate = max(j.peakRate, j.course.Rate)
 	j.losses.add(float64(done.Loss), done.Steps)
-	if len(j.neighbours) == 0 {
+	if len(j.neighbours) == 0 || j.Shares() {
 		j.sketch.reset()
 		return
 	}
-	if j.Shares() {
-		j.recordPortion(done.Change)
-		return
-	}
-	j.direction = nil
-	j.compareUpdates(done.Change, float64(done.Steps)*slowness, j.interval())
-}
-
-// compareUpdates adds a change to the sketch, and compares that with the neighbours'.
-func (j *Job) compareUpdates(change []float32, steps, interval float64) {
-	j.sketch.add(change, steps, interval)
+	steps, interval := float64(done.Steps)*slowness, j.interval()
+	j.sketch.add(done.Change, steps, interval)
 	for _, n := range j.neighbours {
-		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval, j.pairingOf(n))
+		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval)
 	}
 }
 

@@ -45,16 +45,16 @@ type Job struct {
 	config Config
 	now    protocol.Time
 
-	course     protocol.Course   // as the trainer last reported it
-	steps      uint64            // trained by this peer
-	block      protocol.Clock    // of the latest block
-	division   protocol.Division // of its batch
-	planned    int               // the steps that the recipe wanted for it
-	worth      float64           // of each of its steps, in steps of the script as written
-	counted    float64           // by which each of its steps moves the position
-	hurry      float64           // by which each must move the clock to meet the deadline; 0: the gain suffices
-	began      protocol.Time     // of that block
-	neighbours []*neighbour      // the linked ones that have a clock, sorted by name
+	course     protocol.Course // as the trainer last reported it
+	steps      uint64          // trained by this peer
+	block      protocol.Clock  // of the latest block
+	shared     float64         // see SharedStep
+	planned    int             // the steps that the recipe wanted for it
+	worth      float64         // of each of its steps, in steps of the script as written
+	counted    float64         // by which each of its steps moves the position
+	hurry      float64         // by which each must move the clock to meet the deadline; 0: the gain suffices
+	began      protocol.Time   // of that block
+	neighbours []*neighbour    // the linked ones that have a clock, sorted by name
 	finished   []NeighbourStatus
 	coverage   protocol.Coverage
 	members    int // of the run
@@ -257,7 +257,9 @@ func (j *Job) Trained(done protocol.Trained) {
 	}
 	previousRate := j.course.Rate
 	j.course = done.Course
-	j.division = j.division.For(done.Course)
+	if j.shared = done.Step; j.Shares() {
+		j.planShared() // the trainer has not applied a gain
+	}
 	j.course.Total = min(j.course.Total, protocol.MaxPosition)
 	if !(j.course.Rate >= 0 && j.course.Rate <= maxRate) {
 		j.course.Rate = 0

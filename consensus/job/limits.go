@@ -67,13 +67,8 @@ func (j *Job) limit() (float64, Cause) {
 }
 
 // startingGain returns the bound early in a run. The sharpness is not measured yet, and a few steps at too high a
-// rate can leave a network whose units are dead, and which looks stable. Teams start from a high similarity instead.
-func (j *Job) startingGain() float64 {
-	if j.Shares() {
-		return maxBound
-	}
-	return MaxGainAt(j.position / j.stride())
-}
+// rate can leave a network whose units are dead, and which looks stable.
+func (j *Job) startingGain() float64 { return MaxGainAt(j.position / j.stride()) }
 
 // MaxGainAt returns the bound on the gain after the given steps of the script.
 func MaxGainAt(steps float64) float64 { return 1 + float64(steps/startSteps) }
@@ -156,10 +151,7 @@ func (j *Job) Diverged() {
 func (j *Job) countHold(steps int) {
 	j.holds.Steps += steps
 	possible := j.peers()
-	if j.Shares() {
-		possible = float64(j.division.Teams)
-	}
-	if !j.config.Gains || j.block.Gain >= heldShare*possible {
+	if j.Shares() || !j.config.Gains || j.block.Gain >= heldShare*possible {
 		return
 	}
 	limit, cause := j.limit()
@@ -172,7 +164,7 @@ func (j *Job) countHold(steps int) {
 		}
 	case j.losses.alarm > max(ofSimilarity, ofInterval):
 		cause = ByDivergence
-	case j.Shares() || ofSimilarity > ofInterval:
+	case ofSimilarity > ofInterval:
 		cause = BySimilarity
 	default:
 		cause = ByInterval

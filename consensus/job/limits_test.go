@@ -39,16 +39,6 @@ func TestTheGainRisesGraduallyFromTheStart(t *testing.T) {
 	}
 }
 
-func TestTeamsObeyTheTrainersLimit(t *testing.T) {
-	j := allowing(0, 3, 3)
-	j.division = protocol.Division{Portion: protocol.Portion{Count: 1, Of: 2}, Teams: 4, Noise: 1}
-	before := j.AllowedSpan()
-	j.course.MaxGain = 1.9
-	if after := j.AllowedSpan(); before != 2 || after != 1 {
-		t.Errorf("the span goes from %d to %d", before, after)
-	}
-}
-
 // restarted returns a Job that has read the checkpoint of another.
 func restarted(t *testing.T, j *Job) *Job {
 	t.Helper()

@@ -49,15 +49,14 @@ func (a *average) add(x, window float64) {
 func seconds(nanoseconds float64) float64 { return nanoseconds / float64(protocol.Second) }
 
 func (j *Job) recordTimes(done protocol.Trained) {
-	// The time of some rows does not tell that of a whole batch.
-	if done.Untimed || j.division.Rows && j.stepTime.Samples > 0 {
+	if done.Untimed {
 		return
 	}
 	share := 1 / (float64(done.Steps) * j.stride())
 	computed := j.now.Sub(j.began) + done.Device.Queued
 	elapsed := j.now.Sub(j.blockStart()) + done.Device.Queued - done.Device.Waited
-	if j.Shares() { // the wait makes all peers equally fast
-		computed = j.division.CostOf(computed, done.Course.Work).For(1)
+	if j.Shares() && done.Course.Work > 0 { // the wait makes all peers equally fast
+		computed = done.Course.Work
 		elapsed = computed
 	}
 	j.computeTime.AddAtMost(computed.Times(share), maxOutlier)

@@ -162,24 +162,14 @@ func (s *similarity) theirStep(own, theirs []byte) {
 	}
 }
 
-// pairing says to which of this peer's steps the latest sketch of a neighbour belongs.
-type pairing int
-
-const (
-	unknownStep pairing = iota
-	previousStep
-	latestStep
-)
-
 // ownStep adds a sample after this peer's block. The neighbour's sketch is either from the same step as this peer's
-// new one or from the same as its previous one, so the larger of the two cosines counts, by magnitude,
-// unless the pairing is known.
-func (s *similarity) ownStep(own, theirs []byte, steps, interval float64, p pairing) {
+// new one or from the same as its previous one, so the larger of the two cosines counts, by magnitude.
+func (s *similarity) ownStep(own, theirs []byte, steps, interval float64) {
 	if s.steps += steps; own == nil || theirs == nil || !s.arrived {
 		return
 	}
 	sample := cosine(own, theirs)
-	if p == previousStep || p == unknownStep && math.Abs(s.arrival) > math.Abs(sample) {
+	if math.Abs(s.arrival) > math.Abs(sample) {
 		sample = s.arrival
 	}
 	window := min(max(similarityWindow, interval), priorSteps+s.covered)

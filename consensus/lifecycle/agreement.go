@@ -51,7 +51,7 @@ func newAgreement(m *Machine, e *ending) *agreement {
 		own:   protocol.Final{Total: m.job.Total(), Shortfall: m.job.Shortfall(), Source: m.config.Self},
 		parts: newParts(m, e), uploads: uploads{}, refused: map[consensus.Peer]bool{}, buffers: m.config.Buffers,
 	}
-	if e.average {
+	if e.average || e.shared {
 		a.own.Contributors = slices.Sorted(slices.Values(append(e.contributors, m.config.Self)))
 	}
 	if e.stoppedAt > 0 {
@@ -179,7 +179,7 @@ func (a *agreement) decide(m *Machine, e *ending) {
 	switch a.state {
 	case undecided:
 		switch {
-		case best.Precedes(&a.own) && m.fragmented: // two peers never end with the same bits, so hashing would be in vain
+		case best.Precedes(&a.own) && m.fragmented && !m.endsShared(): // no two averages have the same bits
 			a.becomeFetching(best)
 		case m.job.Done() || e.stoppedAt > 0:
 			a.becomeCommitting(m)

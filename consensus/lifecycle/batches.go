@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/internal/health"
 )
 
 // noSharing returns why the configuration rules out the shared batches that it asks for, or "".
@@ -22,21 +22,80 @@ func (c *Config) noSharing(o consensus.Options) string {
 	return consensus.NoSharing(o)
 }
 
-// amend adds to the recipe's division of a batch what only the lifecycle knows.
-func (m *Machine) amend(d protocol.Division) protocol.Division {
-	switch {
-	case m.job.obstacle != "" && m.job.divisible:
-		return protocol.Division{Obstacle: m.job.obstacle}
-	case m.job.obstacle != "":
-		return protocol.Division{}
-	case d.Opening.Of > 0 && m.beginsWithAll():
-		members := m.config.Members
-		d.Opening = protocol.Portion{First: slices.Index(members, m.config.Self), Count: 1, Of: len(members)}
-	}
-	return d
+// Sharing is what the lifecycle says about shared batches. Its driver sums the gradients.
+type Sharing struct {
+	Peers    []consensus.Peer // the neighbours that train the same model, by name
+	Training bool             // the peer has that model, and has not begun to end
+	Obstacle string           // why it cannot share batches, and what would help
 }
 
-// beginsWithAll reports whether the run is at its first step, and every other member is a neighbour.
-func (m *Machine) beginsWithAll() bool {
-	return m.job.Position() == 0 && len(m.adjacent())+1 == len(m.config.Members)
+// Sharing returns the current Sharing, with its peers in the memory of a buffer. The run must have a clock.
+func (m *Machine) Sharing(buffer []consensus.Peer) Sharing {
+	s := Sharing{Peers: buffer[:0], Training: m.ending == nil && !m.halted && m.Phase() != Joining}
+	for peer := range m.job.Neighbours {
+		s.Peers = append(s.Peers, peer)
+	}
+	switch {
+	case m.job.obstacle != "":
+		s.Obstacle = m.job.obstacle
+	case len(s.Peers) == 0:
+	case m.job.undivided:
+		s.Obstacle = "the script of a peer does not share them; see its output, and its version of the Python package"
+	case m.degree()+1 < len(m.config.Members):
+		s.Obstacle = "not all peers are neighbours; set topology.graph: full"
+	}
+	return s
+}
+
+// appliesLastSums reports whether the peer trains on although a neighbour has stopped, so that its script sees every
+// shared step. It gives that up if a block takes long from then on.
+func (m *Machine) appliesLastSums() bool {
+	j := m.job
+	if j.lastSumsBy == 0 && j.Shares() {
+		j.lastSumsBy = m.now.Add(health.AbsenceTimeout)
+	}
+	return m.now < j.lastSumsBy
+}
+
+// endsShared reports whether shared steps have led the peer to the total, so that it needs no final average.
+func (m *Machine) endsShared() bool { return m.job.SharedStep() >= float64(m.job.Total()) }
+
+// othersEndedFirst reports whether a neighbour already serves a whole final model. This peer then has the same, or has
+// taken the last steps by itself, perhaps without the optimizer's state. Either way its record must not come first.
+func (m *Machine) othersEndedFirst() bool {
+	for _, p := range m.job.partners {
+		if f := p.offer(m.job.Total()); f != nil && f.Shortfall == 0 && len(f.Contributors) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// withPartners completes the empty mix that follows a shared step, for observers. The peers have one model and the same
+// data, so all count equally.
+func (m *Machine) withPartners(effect consensus.Effect) consensus.Effect {
+	mix, ok := effect.(consensus.Mixed)
+	if !ok || m.job == nil || !m.job.Shares() || len(mix.Used) > 0 {
+		return effect
+	}
+	peers := append(m.Sharing(nil).Peers, m.config.Self)
+	slices.Sort(peers)
+	share := 1 / float64(len(peers))
+	mix.Used, mix.Missing, mix.Influence = nil, nil, nil // the recipe reuses their memory
+	for _, peer := range peers {
+		mix.Influence = append(mix.Influence, consensus.Influence{Peer: peer, Value: share})
+		if peer != m.config.Self {
+			mix.Used = append(mix.Used, consensus.Source{Peer: peer, Round: mix.Round, Weight: float32(share), Fresh: true})
+		}
+	}
+	return mix
+}
+
+// recordShared adds a shared step to the history, as a mix with all neighbours.
+func (m *Machine) recordShared() {
+	for peer := range m.job.Neighbours {
+		if t := m.meetings.with[peer]; t.open() && t.latest.ID != 0 {
+			m.meetings.history.Mixed(t.latest)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package lifecycle_test
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -9,10 +10,14 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/vec"
 )
 
-const sharedSteps = 200
+const (
+	sharedSteps = 200
+	rounding    = 1e-5 // the deviation that another order of additions explains
+)
 
 // accumulator is plain SGD on a bowl. The noise of a micro-batch depends only on its step and its index.
 type accumulator struct {
@@ -43,20 +48,34 @@ func withRows(rows ...int) func(*run) {
 	}
 }
 
-func (a *accumulator) Step(x []float32) (float32, error) {
+func (*accumulator) Moments() []float32 { return nil }
+func (a *accumulator) Checksum() uint32 { return math.Float32bits(a.centre) }
+
+func (a *accumulator) Gradient(x, gradient []float32) float32 {
 	step := int(a.positions[len(a.positions)-1])
-	gradient := slices.Clone(x)
+	copy(gradient, x)
 	for index := a.first; index < a.first+a.count; index++ {
 		a.trained[[2]int{step, index}]++
 		random := rand.New(rand.NewPCG(uint64(step), uint64(index)))
-		for i := range gradient {
+		for i := range dimension {
 			gradient[i] += float32(a.noise*(random.Float64()-0.5)) / float32(a.count)
 		}
 	}
+	return 1
+}
+
+func (a *accumulator) Apply(x, gradient []float32) {
 	for i := range x {
 		x[i] -= float32(a.rate) * (gradient[i] - a.centre)
 	}
-	return 1, nil
+}
+
+func (a *accumulator) Step(x []float32) (float32, error) {
+	gradient := make([]float32, len(x))
+	a.Take(0, 1, 1)
+	loss := a.Gradient(x, gradient)
+	a.Apply(x, gradient)
+	return loss, nil
 }
 
 // sharedRun is a run whose trainers accumulate micro-batches.
@@ -76,7 +95,13 @@ func newSharedRun(t *testing.T, recipe string, micro int, speeds []float64, chan
 			r.config.Peers[i].Trainer = &accumulator{bowl: b, micro: micro, trained: s.trained}
 		}
 		withLatency(stepTime / 1000)(r)
-		onBlock(func(self consensus.Peer, block consensus.Train) { s.divisions[self] = block.Division })(r)
+		observe := r.config.Observe
+		r.config.Observe = func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
+			observe(at, self, ev, effects)
+			if _, ok := ev.(consensus.Trained); ok {
+				s.divisions[self] = r.Division(self)
+			}
+		}
 	}
 	s.run = newRun(t, recipe, sharedSteps, speeds, append([]func(*run){share}, change...)...)
 	return s
@@ -149,7 +174,7 @@ func TestSharedSGDEqualsTheLoneRun(t *testing.T) {
 		r := newSharedRun(t, "auto", 2*len(speeds)+random.IntN(8), speeds)
 		r.finish()
 		r.requireOneModel()
-		if missed, repeated := r.inexact(); missed+repeated > 0 || r.deviation() > 1e-5 {
+		if missed, repeated := r.inexact(); missed+repeated > 0 || r.deviation() > rounding {
 			t.Errorf("seed %d: %d micro-batches missed, %d repeated, deviation %v", s, missed, repeated, r.deviation())
 		}
 	}
@@ -172,7 +197,7 @@ func TestPortionsFollowSpeeds(t *testing.T) {
 		sooner := r.finish()
 		r.requireOneModel()
 		reported := r.status["p0"].Speedup
-		if sooner < c.sooner || reported > 1.1*sooner || reported < 0.9*sooner || r.deviation() > 0.1 {
+		if sooner < c.sooner || reported > 1.1*sooner || reported < 0.9*sooner || r.deviation() > rounding {
 			t.Errorf("%+v: %.2f times sooner, reported as %.2f, with deviation %.3f", c, sooner, reported, r.deviation())
 		}
 	}
@@ -200,7 +225,8 @@ func TestTheOthersTakeOverAPortion(t *testing.T) {
 			r.finish()
 			r.requireOneModel()
 			missed, repeated := r.inexact()
-			if after := r.divisions["p0"].Peers; during != c.during || after != 4 || max(missed, repeated) > 3*r.micro {
+			if after := r.divisions["p0"].Peers; during != c.during || after != 4 || repeated > 3*r.micro ||
+				r.deviation() > rounding {
 				t.Errorf("%s: %d and then %d peers; %d micro-batches missed, %d repeated", name, during, after, missed, repeated)
 			}
 		}
@@ -213,25 +239,8 @@ func TestASurvivorTakesWholeBatches(t *testing.T) {
 		r.runSteps(50)
 		r.Kill("p1")
 		r.finish()
-		if missed, _ := r.inexact(); r.divisions["p0"].Count != 8 || r.divisions["p0"].Noise != 1 || missed > 4 {
+		if missed, _ := r.inexact(); r.deviation() > rounding {
 			t.Errorf("it ends with %+v, and %d micro-batches were missed", r.divisions["p0"], missed)
-		}
-	})
-}
-
-func TestTheDataOfAPeerWithoutAPortionCount(t *testing.T) {
-	bothRecipes(t, func(t *testing.T, recipe string) {
-		mean := func(centre float32) (sum float32) {
-			r := newSharedRun(t, recipe, 8, []float64{1, 1, 0.1}, func(r *run) { r.bowls[2].centre = centre })
-			r.finish()
-			for _, v := range r.Final("p0") {
-				sum += v / dimension
-			}
-			return sum
-		}
-		// It trains one micro-batch while the others train 24.
-		if weight := mean(1) - mean(0); weight < 0.02 || weight > 0.06 {
-			t.Errorf("its data have a weight of %v", weight)
 		}
 	})
 }
@@ -240,14 +249,14 @@ func TestPeersSayWhyTheyTakeWholeBatches(t *testing.T) {
 	bothRecipes(t, func(t *testing.T, recipe string) {
 		trainerOf := func(r *run, vertex int) *accumulator { return r.config.Peers[vertex].Trainer.(*accumulator) }
 		for want, change := range map[string]func(*run){
-			"topology.graph":    onGraph("ring"),
-			"timed out":         withLatency(2 * stepTime),
-			"recipe dpsgd":      func(r *run) { r.config.Options.Recipe = "dpsgd" },
-			"local_steps":       func(r *run) { r.config.Options.LocalSteps = 2 },
-			"train.stop.time":   func(r *run) { r.config.Peers[0].Limits.Time = consensus.Time(1000 * consensus.Second) },
-			"2 micro-batches":   func(r *run) { trainerOf(r, 0).micro = 2 },
-			"16 at a neighbour": func(r *run) { trainerOf(r, 1).micro = 16 },
-			"a neighbour does":  func(r *run) { trainerOf(r, 1).micro = 1 },
+			"topology.graph":      onGraph("ring"),
+			"not much shorter":    withLatency(2 * stepTime),
+			"recipe dpsgd":        func(r *run) { r.config.Options.Recipe = "dpsgd" },
+			"local_steps":         func(r *run) { r.config.Options.LocalSteps = 2 },
+			"train.stop.time":     func(r *run) { r.config.Peers[0].Limits.Time = consensus.Time(1000 * consensus.Second) },
+			"data or their order": func(r *run) { r.bowls[2].centre = 1 },
+			"16 at a neighbour":   func(r *run) { trainerOf(r, 1).micro = 16 },
+			"script of a peer":    func(r *run) { trainerOf(r, 1).micro = 1 },
 		} {
 			r := newSharedRun(t, recipe, 8, equal(4), change)
 			r.finish()
@@ -271,7 +280,7 @@ func TestSharingCanBeForced(t *testing.T) {
 		r := newSharedRun(t, recipe, 8, equal(4), forceSharing, withLatency(stepTime))
 		r.finish()
 		r.requireOneModel()
-		if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > 0.5 {
+		if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > rounding {
 			t.Errorf("the run ends with %+v and deviation %v", d, r.deviation())
 		}
 	})
@@ -289,26 +298,6 @@ func TestTheSettingChangesNothingWithoutMicroBatches(t *testing.T) {
 	}
 }
 
-func TestAFalseTimeForAMicroBatchDelaysNoPeer(t *testing.T) {
-	bothRecipes(t, func(t *testing.T, recipe string) {
-		r := newSharedRun(t, recipe, 8, equal(3))
-		r.Turn("p2", forger(func(message consensus.Message) consensus.Message {
-			if e, ok := message.(consensus.Estimate); ok {
-				e.Batch.Cost = protocol.Cost{Fixed: 1 << 62, Work: 1 << 62}
-				return e
-			}
-			if f, ok := message.(consensus.Fragment); ok {
-				f.Batch.Cost = protocol.Cost{Fixed: 1 << 62, Work: 1 << 62}
-				return f
-			}
-			return message
-		}))
-		if sooner := r.finish(); sooner < 1.9 {
-			t.Errorf("the run ends %.2f times sooner, less than with two peers", sooner)
-		}
-	})
-}
-
 func TestARunThatSharesBatchesResumes(t *testing.T) {
 	bothRecipes(t, func(t *testing.T, recipe string) {
 		r := newSharedRun(t, recipe, 8, equal(4))
@@ -322,7 +311,7 @@ func TestARunThatSharesBatchesResumes(t *testing.T) {
 		}
 		r.finish()
 		r.requireOneModel()
-		if missed, _ := r.inexact(); r.divisions["p0"].Peers != 4 || missed > 0 || r.deviation() > 0.1 {
+		if missed, _ := r.inexact(); r.divisions["p0"].Peers != 4 || missed > 0 || r.deviation() > rounding {
 			t.Errorf("it ends with %+v, %d missed micro-batches and deviation %v", r.divisions["p0"], missed, r.deviation())
 		}
 	})
@@ -330,13 +319,12 @@ func TestARunThatSharesBatchesResumes(t *testing.T) {
 
 func TestPeersWithoutMicroBatchesShareRows(t *testing.T) {
 	bothRecipes(t, func(t *testing.T, recipe string) {
-		least := map[string]float64{"auto": 3.6, "trickle": 3.5}[recipe] // four round trips take 3 % of a step
 		r := newSharedRun(t, recipe, 16, equal(4), withRows(16, 16, 16, 16))
 		sooner := r.finish()
 		r.requireOneModel()
 		reported := r.status["p0"].Speedup
-		if d := r.divisions["p0"]; !d.Rows || d.Count != 4 || sooner < least || reported > 1.1*sooner ||
-			r.deviation() > 0.1 {
+		if d := r.divisions["p0"]; !d.Rows || d.Most != 4 || sooner < 3.6 || reported > 1.1*sooner ||
+			r.deviation() > rounding {
 			t.Errorf("it ends with %+v, %.2f times sooner, reported as %.2f, deviation %v", d, sooner, reported, r.deviation())
 		}
 	})
@@ -354,7 +342,7 @@ func TestAJoiningPeerDoesNotInterruptSharedRows(t *testing.T) {
 				t.Fatalf("after the time of %v steps: %+v", at, r.divisions["p0"])
 			}
 		}
-		if d := r.divisions["p3"]; d.Count != 3 {
+		if d := r.divisions["p3"]; d.Most != 3 {
 			t.Errorf("the joining peer has %+v", d)
 		}
 	})
@@ -366,7 +354,7 @@ func TestAPeerMayHaveSmallerMicroBatches(t *testing.T) {
 		sooner := r.finish()
 		r.requireOneModel()
 		missed, repeated := r.inexact()
-		if d := r.divisions["p3"]; d.Rows || d.Of != 8 || sooner < 3.7 || missed+repeated > 0 || r.deviation() > 0.1 {
+		if d := r.divisions["p3"]; d.Rows || d.Of != 8 || sooner < 3.7 || missed+repeated > 0 || r.deviation() > rounding {
 			t.Errorf("it ends with %+v, %.2f times sooner; %d rows missed, %d repeated", d, sooner, missed, repeated)
 		}
 	})
@@ -392,4 +380,75 @@ func TestPeersShareAgainWhenTheOneWithASlowLinkHasLeft(t *testing.T) {
 			t.Errorf("%+v, and then %+v", before, after)
 		}
 	})
+}
+
+func TestSharingResumesWhenTheLinksHaveRecovered(t *testing.T) {
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 8, equal(2), withLatency(stepTime), func(r *run) {
+			for i := range r.config.Peers {
+				r.config.Peers[i].Limits.Steps = 3 * sharedSteps
+				r.bowls[i].total = 3 * sharedSteps
+			}
+		})
+		r.runSteps(40)
+		before := r.divisions["p0"]
+		r.SetLink("p0", sim.Link{})
+		r.SetLink("p1", sim.Link{})
+		r.finish()
+		r.requireOneModel()
+		if after := r.divisions["p0"]; before.Shared() || after.Peers != 2 {
+			t.Errorf("%+v, and then %+v", before, after)
+		}
+	})
+}
+
+func TestTheLinksDecideWhetherALargerModelIsShared(t *testing.T) {
+	const size = 1 << 16
+	for gradientsPerStep, want := range map[float64]string{30: "", 2: "not much shorter", 0.005: "link is too slow"} {
+		r := newSharedRun(t, "trickle", 8, equal(2), func(r *run) {
+			r.config.Params = slices.Repeat([]float32{1}, size)
+			for i := range r.config.Peers {
+				r.config.Peers[i].Link.Rate = 32 * size * gradientsPerStep * float64(consensus.Second/stepTime)
+			}
+		})
+		r.runSteps(80)
+		if d := r.divisions["p0"]; d.Shared() != (want == "") || !strings.Contains(d.Obstacle, want) {
+			t.Errorf("%v gradients in a whole step: %+v", gradientsPerStep, d)
+		}
+	}
+}
+
+func TestVaryingStepTimesDoNotEndSharing(t *testing.T) {
+	r := newSharedRun(t, "auto", 8, equal(4), func(r *run) {
+		random := seed.Stream(1, "times")
+		for i := range r.config.Peers {
+			r.config.Peers[i].Pace = func() consensus.Duration { return stepTime.Times(vec.Exp(0.5 * random.NormFloat64())) }
+		}
+	})
+	if r.finish(); r.deviation() > rounding {
+		t.Errorf("it ends with %+v and deviation %v", r.divisions["p0"], r.deviation())
+	}
+}
+
+func TestAnEvaluationDoesNotHoldUpTheOthers(t *testing.T) {
+	r := newSharedRun(t, "auto", 12, equal(4))
+	r.runSteps(10)
+	r.Delay("p0", 15*stepTime)
+	if sooner := r.finish(); sooner < 3.4 || r.divisions["p1"].Peers != 4 || r.deviation() > rounding {
+		t.Errorf("it ends with %+v, %.2f times sooner, with deviation %v", r.divisions["p1"], sooner, r.deviation())
+	}
+}
+
+func TestTooFewMicroBatchesLeaveThePeersToTheGain(t *testing.T) {
+	r := newSharedRun(t, "auto", 2, equal(4))
+	if r.finish(); r.divisions["p0"].Obstacle != "a step has only 2 micro-batches for 4 peers" {
+		t.Errorf("it ends with %+v", r.divisions["p0"])
+	}
+}
+
+func TestPeersThatCountByTheirSamplesTakeWholeBatches(t *testing.T) {
+	r := newSharedRun(t, "trickle", 8, equal(2), func(r *run) { r.config.Samples = consensus.Samples{"p0": 1, "p1": 9} })
+	if r.finish(); r.divisions["p0"].Shared() || r.divisions["p0"].Obstacle == "" {
+		t.Errorf("it ends with %+v", r.divisions["p0"])
+	}
 }

@@ -22,6 +22,7 @@ type ending struct {
 	// These are used if the peers end together.
 	watchdog
 	contributors []consensus.Peer   // the neighbours in the final average
+	shared       bool               // it has taken all its steps with them instead
 	agreement    *agreement         // follows the procedure
 	told         protocol.Agreement // the last message to the neighbours
 	toldAt       consensus.Time
@@ -79,6 +80,11 @@ func (m *Machine) beginEnding(e *ending) {
 	if m.agrees() {
 		lacksTheEnd := m.job.hasNeighbours() && (m.job.Behind() || !m.job.Done()) || e.stoppedAt > 0
 		e.average = !lacksTheEnd && m.storedFinal() == nil && !m.offered()
+		if m.endsShared() {
+			e.average = false
+			e.shared = !m.job.diverged && !m.othersEndedFirst()
+			e.contributors = m.Sharing(nil).Peers
+		}
 		if m.meetings != nil {
 			m.reopenUnused()
 		}

@@ -56,6 +56,9 @@ func (m *Machine) recordBlock(done consensus.Trained) {
 		share = 0
 	}
 	m.meetings.history.Trained(m.now, done.Steps, share, took)
+	if m.job != nil && done.Step > 0 {
+		m.recordShared()
+	}
 }
 
 // stepTimes returns the recipe's StepTimes if slow peers hold its average back, and otherwise zeros.

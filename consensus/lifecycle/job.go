@@ -20,9 +20,10 @@ type clocked struct {
 	sentAt    consensus.Time
 	untold    []consensus.Peer // new neighbours
 
-	mayShare  bool   // the configuration allows shared batches
-	obstacle  string // see Config.noSharing
-	divisible bool   // the trainer could share its batches
+	obstacle   string         // see Config.noSharing
+	undivided  bool           // the trainer cannot share its batches
+	diverged   bool           // a block has, so the model may lack a shared step
+	lastSumsBy consensus.Time // see appliesLastSums; 0 at the start of each block
 
 	running  bool
 	started  consensus.Time // of the first Step
@@ -60,7 +61,7 @@ func newClocked(c Config, o consensus.Options) *clocked {
 	}
 	return &clocked{
 		Job: j, placed: c.placed(), sample: sample, untold: slices.Clone(c.Connected), partners: linked,
-		obstacle: c.noSharing(o), mayShare: o.Batches.MayShare() && c.noSharing(o) == "",
+		obstacle: c.noSharing(o),
 	}
 }
 
@@ -160,9 +161,9 @@ func (m *Machine) emitAll(changes []protocol.Discrepancy) {
 
 // clockBlock gives a block its place in the run, and shortens it to fit the total.
 func (m *Machine) clockBlock(block *consensus.Train) {
-	block.Division = m.job.Divide(m.amend(block.Division))
+	m.job.lastSumsBy = 0
 	block.Clock, block.Steps = m.job.Begin(block.Steps)
-	if m.config.InPlace > 0 && len(m.neighbours.progress) > 0 {
+	if m.config.InPlace > 0 && len(m.neighbours.progress) > 0 && !m.job.Shares() {
 		block.Sample = m.job.sample
 	}
 }
@@ -175,6 +176,7 @@ func (m *Machine) countBlock(done consensus.Trained) {
 	}
 	if done.Steps > 0 {
 		m.forgetFinal()
+		m.job.undivided = !done.Course.Layout.Divisible()
 	}
 	m.job.Trained(done)
 }

@@ -304,6 +304,9 @@ func (m *Machine) Wake() consensus.Time {
 	if limit := m.config.Limits.Time; limit > 0 && !m.halted {
 		next = min(next, limit)
 	}
+	if m.job != nil && m.job.lastSumsBy > m.now && !m.halted {
+		next = min(next, m.job.lastSumsBy)
+	}
 	return max(next, m.now)
 }
 
@@ -344,7 +347,7 @@ func (m *Machine) forward(ev consensus.Event) {
 			effect = e
 		default:
 			m.note(effect)
-			effect = m.addressed(m.keepLastPortion(effect))
+			effect = m.addressed(m.withPartners(effect))
 		}
 		m.emit(effect)
 	}
@@ -369,6 +372,7 @@ func (m *Machine) note(effect consensus.Effect) {
 	case consensus.Diverged:
 		if m.guard.Diverged(); m.job != nil {
 			m.job.Diverged()
+			m.job.diverged = true
 		}
 	case consensus.Fetched:
 		m.noteFetched(e)
@@ -393,17 +397,10 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 		return done, false
 	}
 	if m.job != nil {
-		m.job.divisible = done.Course.Layout.Divisible()
-		if !m.job.mayShare {
-			done.Course.Layout = protocol.Layout{}
-		}
-		done.Portion = m.block.Division.For(done.Course).Portion
 		m.countBlock(done)
-		done.Step = m.job.SharedStep()
 		done.Stability = m.job.Stability()
 		done.Limited = m.job.Limited()
 		done.Resonates = m.job.Resonates()
-		done.Span = m.job.AllowedSpan()
 		done.Similarity, changed = m.job.Likeness(), true
 		if m.placed() {
 			done.Advance = m.job.Worth(done.Steps)

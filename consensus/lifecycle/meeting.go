@@ -151,6 +151,7 @@ func (m *Machine) decide(peer consensus.Peer, t *meeting) {
 	t.verdict, t.early = verdict, nil
 	switch met := (consensus.Met{Peer: peer, Verdict: verdict, Own: t.own, Theirs: t.theirs}); {
 	case verdict == protocol.Mix:
+		m.start.begun = m.start.begun || t.theirs.Final // the neighbour may leave before it reports its progress
 		m.handle(t.joined)
 		for _, message := range early {
 			m.handle(consensus.Received{From: peer, Message: message})

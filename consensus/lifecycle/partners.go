@@ -88,9 +88,6 @@ func (m *Machine) partnerLeft(e consensus.Left) {
 // followStop ends training if a neighbour has reached the total. A less trained model stops nobody, and a peer that
 // lags trains on until there is a final model to fetch.
 func (m *Machine) followStop() {
-	if m.awaitsPortions() { // a report may overtake the last portion
-		return
-	}
 	j := m.job
 	if j.Done() || j.Total() == 0 || m.Phase() == Joining {
 		return
@@ -102,7 +99,10 @@ func (m *Machine) followStop() {
 		if p.Stage < protocol.StageAveraging || p.Total != j.Total() || j.Lags(p.Position, j.ModelPosition()) {
 			continue
 		}
-		canFinish := !j.Lags(j.ModelPosition(), p.Position) || j.partners[peer].offer(j.Total()) != nil
+		canFinish := !m.appliesLastSums()
+		if j.Lags(j.ModelPosition(), p.Position) {
+			canFinish = j.partners[peer].offer(j.Total()) != nil
+		}
 		if canFinish && j.BelievesEnd() {
 			j.Complete()
 		}

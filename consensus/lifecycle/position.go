@@ -35,23 +35,9 @@ func (m *Machine) placed() bool { return m.job != nil && m.job.placed }
 // place passes the recipe's position to the clock, while the recipe has the whole model.
 func (m *Machine) place() {
 	agreeing := m.ending != nil && m.ending.agreement != nil
-	if m.placed() && !m.Fetching() && !agreeing && !m.awaitsPortions() {
+	if m.placed() && !m.Fetching() && !agreeing {
 		m.job.Place(m.recipe.Position())
 	}
-}
-
-// awaitsPortions reports whether the peer has trained its part of a shared step, which counts only after the average.
-func (m *Machine) awaitsPortions() bool { return m.job.Shares() && m.recipe.Waiting() }
-
-// keepLastPortion keeps the final estimate from replacing that of the last shared step, which the neighbours await.
-func (m *Machine) keepLastPortion(effect consensus.Effect) consensus.Effect {
-	send, _ := effect.(consensus.Send)
-	e, _ := send.Message.(consensus.Estimate)
-	if e.Batch.Count == 0 || e.Position != float64(m.job.Total()) {
-		return effect
-	}
-	send.Replace = false
-	return send
 }
 
 // believed returns an event with the position of its parameters, if any, within the bounds of package job.

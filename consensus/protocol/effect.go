@@ -19,7 +19,7 @@ type Train struct {
 	Drift  []float32 // added to the parameters after every local step; may be nil
 	Share  Share
 
-	Division Division // of the batch, under Options.Batches
+	Division Division // unused: the peers divide a batch while its block runs
 
 	// Package lifecycle sets these.
 	Anchoring Anchoring   // for a model that is trained in place

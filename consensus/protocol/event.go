@@ -77,11 +77,12 @@ type Trained struct {
 
 	// Advance is what the block's update adds to the position of the model. Package lifecycle sets it.
 	Advance float64
-	// Portion is what the trainer has taken of a shared batch. Package lifecycle sets it; see Division.For.
+	// Portion is unused.
 	Portion Portion
-	// Step is the run's clock after a shared step. Package lifecycle sets it.
+	// Step is the run's clock after a shared step, and otherwise 0. The driver sets it if the trainer has applied the
+	// gradient of the script's whole batch, as all its neighbours do.
 	Step float64
-	// Span is the gain that this peer's measurements allow the next shared step. Package lifecycle sets it.
+	// Span is unused.
 	Span int
 	// Stability says what the gain may have done to the block. Package lifecycle sets it.
 	Stability Stability

@@ -66,7 +66,7 @@ type Course struct {
 	Layout Layout
 	// Whole says that it has trained the whole batch in place of its Portion.
 	Whole bool
-	// Work is the time of the forward and backward passes of the last step; 0: all of the step's time.
+	// Work is the time that the peer would have needed for a shared step by itself; 0: unknown.
 	Work Duration
 	// Momentum is the share of the previous update that the optimizer keeps, from 0 to 1. Only shared steps need it.
 	Momentum float64

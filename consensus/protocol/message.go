@@ -26,7 +26,7 @@ type Estimate struct {
 
 	// Position counts the steps of the run's clock whose training Params holds. It is 0 in a run without a clock.
 	Position float64 `json:",omitempty"`
-	// Batch is set by a peer that shares batches. It is sent only with a Position, and is not checkpointed.
+	// Batch is set only by agents of release 0.4.0. It is sent only with a Position, and is not checkpointed.
 	Batch Contribution `json:"-"`
 
 	// The remaining fields are used only by some recipes and by codecs. Recipes d2 and gt put the round of the

@@ -83,8 +83,7 @@ func buildAuto(o Options) engine.Policy {
 	}
 	if o.Clocked && o.Batches.MayShare() { // package lifecycle applies NoSharing
 		s := &sharing{auto: a}
-		s.planner.Forced = o.Batches == SharedBatches
-		p.Rule, p.Wait, p.Mix = s, s, s
+		p.Rule, p.Mix = s, s
 	}
 	return p
 }

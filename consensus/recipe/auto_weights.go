@@ -3,7 +3,6 @@ package recipe
 import (
 	"math"
 
-	"github.com/starling-ml/starling/consensus/internal/batches"
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/internal/policy"
@@ -57,7 +56,6 @@ type autoLink struct {
 	loss    float64
 	cycles  cycles
 	reports slowReports
-	partner batches.Partner
 }
 
 // lossOf returns the moving average of a neighbour's training loss; 0: it reports none.

@@ -17,9 +17,9 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 		"equal":             {5e5, 8, equal(4, 0), 2, 4},
 		"three":             {5e5, 8, equal(3, 0), 3, 8.0 / 3},
 		"unequal":           {5e5, 8, []Machine{{Step: 24}, {Step: 8}}, 6, 8.0 / 6},
-		"a second to send":  {5e5, 8, equal(4, 1.5e6), 2, 8.0 / 3},
+		"a second to send":  {5e5, 8, equal(4, 3e6), 2, 8.0 / 3},
 		"slow links":        {5e5, 8, equal(4, 3e5), 0, 0},
-		"few micro-batches": {5e5, 2, equal(4, 0), 1, 8.0 / 3},
+		"few micro-batches": {5e5, 2, equal(4, 0), 0, 0},
 		"a large model":     {1e8, 8, equal(4, 0), 2, 8 / 2.5},
 		"and slow links":    {1e8, 8, equal(4, 1e7), 0, 0},
 	} {

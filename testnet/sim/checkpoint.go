@@ -46,8 +46,11 @@ func (n *Network) load(p *peer, config lifecycle.Config) (err error) {
 		p.machine, err = lifecycle.Restore(config, saved.state)
 		trainer = saved.trainer
 	}
-	if err != nil || p.Trainer == nil {
+	if err != nil {
 		return err
+	}
+	if n.bootSums(p); p.Trainer == nil {
+		return nil
 	}
 	return p.Trainer.Restore(trainer)
 }

@@ -16,7 +16,7 @@ func (n *Network) Slow(name consensus.Peer, factor float64) {
 		n.abortFor(p, fmt.Errorf("slowed by a factor of %v: use a positive factor", factor))
 		return
 	}
-	if b := p.block; b != nil {
+	if b := p.block; p.works() {
 		change := factor / p.slow
 		if p.paused {
 			b.left = stretch(b.left, change)
@@ -31,6 +31,8 @@ func (n *Network) Slow(name consensus.Peer, factor float64) {
 func (n *Network) Delay(name consensus.Peer, by consensus.Duration) {
 	switch p := n.lookup(name); {
 	case p == nil || p.block == nil || by <= 0:
+	case !p.works():
+		p.mixDebt += by
 	case p.paused:
 		p.block.left += by
 	default:
@@ -45,7 +47,7 @@ func (n *Network) Pause(name consensus.Peer) {
 		return
 	}
 	p.paused = true
-	if p.block != nil {
+	if p.works() {
 		p.block.left = consensus.Duration(p.block.end - n.now)
 	}
 	p.absences++
@@ -67,7 +69,7 @@ func (n *Network) Resume(name consensus.Peer) {
 	p.paused = false
 	held := p.held
 	p.held = nil
-	if p.block != nil {
+	if p.works() {
 		n.finishIn(p, p.block.left)
 	}
 	for _, ev := range held {
@@ -77,6 +79,7 @@ func (n *Network) Resume(name consensus.Peer) {
 	if p.disconnected {
 		n.join(p)
 	}
+	n.resumeSums(p)
 }
 
 // Kill terminates a peer like SIGKILL. Its neighbours see the connections close, and it is removed from the member
@@ -98,6 +101,7 @@ func (n *Network) terminate(p *peer, delay consensus.Duration) {
 	p.incarnation++
 	p.machine, p.block, p.held, p.batch, p.blocked = nil, nil, nil, nil, nil
 	p.paused, p.ending, p.mixDebt, p.uplink = false, ending{}, 0, uplink{}
+	p.sums = nil
 	n.clearDownlink(p)
 	p.absences++
 	absence := p.absences

@@ -34,6 +34,7 @@ func (n *Network) detectPartitions() {
 	}
 	for _, p := range n.peers {
 		n.flushBlocked(p)
+		n.linkSums(p)
 		unmet := p.pendingLinks
 		p.pendingLinks = nil
 		for _, q := range unmet {

@@ -1,14 +1,13 @@
 package sim
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
-	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/summing"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
 )
@@ -52,6 +51,8 @@ type peer struct {
 	blocked      []blockedSend             // oldest first
 	pendingLinks []*peer                   // neighbours to connect when a partition heals
 
+	sums *sums // nil unless the peer runs, and may share batches
+
 	block   *block
 	instant int                // blocks started since the clock last advanced
 	began   consensus.Time     // start of the latest block
@@ -85,6 +86,8 @@ type block struct {
 	steps []consensus.Duration // of each local step
 	end   consensus.Time
 	left  consensus.Duration // remaining time, while paused
+	then  func()             // what follows at end; nil while the trainer waits for other peers
+	after summing.Action     // the instruction on which it trains whole batches, if any
 }
 
 // maxInstantBlocks limits the blocks that a peer starts at one instant. Without it, Run would never return if steps
@@ -100,10 +103,19 @@ func (n *Network) startBlock(p *peer, t consensus.Train) {
 		n.abortFor(p, errors.New("local steps take no time: return a positive duration from Pace"))
 		return
 	}
-	p.block = &block{train: t, steps: make([]consensus.Duration, t.Steps)}
+	p.block = &block{train: t}
+	if !n.beginShared(p) {
+		n.trainWhole(p)
+	}
+}
+
+// trainWhole lets a peer take the steps of its block by itself.
+func (n *Network) trainWhole(p *peer) {
+	t := p.block.train
+	p.block.steps = make([]consensus.Duration, t.Steps)
 	took := p.mixDebt
 	p.mixDebt = 0
-	work := p.slow * p.portionOf(t).Fraction()
+	work := p.slow
 	if t.Share.Batch > 0 {
 		work *= t.Share.Batch
 	}
@@ -116,14 +128,28 @@ func (n *Network) startBlock(p *peer, t consensus.Train) {
 		took += step
 		p.block.steps[k] = step
 	}
-	n.finishIn(p, took)
+	n.work(p, took, func() { n.finishBlock(p) })
 }
+
+// work occupies the trainer for a time, and for that of any outstanding mix or delay.
+func (n *Network) work(p *peer, took consensus.Duration, then func()) {
+	p.block.then = then
+	n.finishIn(p, took+p.mixDebt)
+	p.mixDebt = 0
+}
+
+// works reports whether the trainer is computing.
+func (p *peer) works() bool { return p.block != nil && p.block.then != nil }
 
 // cutBlock ends the current block after the running step. Time added by mixing or a pause counts as spent before the
 // block's last steps.
 func (n *Network) cutBlock(p *peer, number uint64) {
 	b := p.block
 	if b == nil || b.train.Block != number {
+		return
+	}
+	if b.steps == nil { // none has begun
+		b.train.Steps = 1
 		return
 	}
 	left := consensus.Duration(b.end - n.now)
@@ -151,15 +177,17 @@ func (n *Network) finishIn(p *peer, left consensus.Duration) {
 	end := n.now + consensus.Time(left)
 	b.end = end
 	n.after(p, left, func() {
-		if p.block == b && b.end == end && !p.paused {
-			n.finishBlock(p)
+		if p.block == b && b.end == end && !p.paused && p.works() {
+			then := b.then
+			b.then = nil
+			then()
 		}
 	})
 }
 
 // finishBlock runs the block's local steps and delivers Trained.
 func (n *Network) finishBlock(p *peer) {
-	t := p.block.train
+	t, after := p.block.train, p.block.after
 	p.block = nil
 	done := consensus.Trained{Block: t.Block, Params: t.Params, Steps: t.Steps}
 	if p.Trainer != nil {
@@ -171,11 +199,6 @@ func (n *Network) finishBlock(p *peer) {
 		for k := range t.Steps {
 			if follows && n.config.Clock {
 				done.Course = consensus.Course{Follows: true, Rate: follower.Follow(t.Clock.At(k), t.Clock.Gain)}
-				done.Course.Layout = p.layout()
-				if a, accumulates := follower.(train.Accumulator); accumulates {
-					portion := p.portionOf(t)
-					a.Take(portion.First, portion.Count, portion.Of)
-				}
 			}
 			loss, err := p.Trainer.Step(done.Params)
 			if err != nil {
@@ -190,21 +213,10 @@ func (n *Network) finishBlock(p *peer) {
 	} else if n.config.DryBlock != nil {
 		n.config.DryBlock(t, &done)
 	}
-	n.step(p, done)
-}
-
-// layout describes the batch of the peer's trainer.
-func (p *peer) layout() protocol.Layout {
-	a, accumulates := p.Trainer.(train.Accumulator)
-	if !accumulates {
-		return protocol.Layout{}
+	if p.sums != nil {
+		p.sums.replica.TrainedWhole(&done, after)
 	}
-	return protocol.LayoutOf(a.Batch())
-}
-
-// portionOf returns the part of each batch of a block that the peer's trainer takes.
-func (p *peer) portionOf(t consensus.Train) protocol.Portion {
-	return cmp.Or(t.Division.For(consensus.Course{Layout: p.layout()}).Portion, protocol.Portion{Count: 1, Of: 1})
+	n.step(p, done)
 }
 
 // chargeMix adds the time of a mix to the peer's current block, or else to its next.
@@ -214,7 +226,7 @@ func (n *Network) chargeMix(p *peer, replicas float64) {
 		return
 	}
 	n.after(p, 0, func() { n.step(p, consensus.MixTook{Duration: cost}) })
-	if p.block == nil {
+	if !p.works() {
 		p.mixDebt += cost
 		return
 	}

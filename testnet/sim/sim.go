@@ -225,6 +225,7 @@ func (n *Network) step(p *peer, ev consensus.Event) {
 	if p.adversary != nil {
 		effects = p.adversary.Alter(ev, effects)
 	}
+	n.updateView(p)
 	p.batch = p.batch[:0]
 	for _, effect := range effects {
 		n.execute(p, effect)

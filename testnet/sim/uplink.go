@@ -144,7 +144,15 @@ func (n *Network) transmitTime(rate float64, s consensus.Send) consensus.Duratio
 	if rate == 0 {
 		return 0
 	}
-	took := math.Round(float64(8*n.size(s)) / rate * 1e9)
+	return timeFor(n.size(s), rate)
+}
+
+// timeFor returns how long some bytes occupy a link of a rate.
+func timeFor(bytes int, rate float64) consensus.Duration {
+	if rate == 0 {
+		return 0
+	}
+	took := math.Round(float64(8*bytes) / rate * 1e9)
 	return consensus.Duration(min(took, float64(forever)))
 }
 

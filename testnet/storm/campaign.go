@@ -44,7 +44,7 @@ type trial func(ctx context.Context, root uint64, observer sim.Observer) (Outcom
 
 var (
 	tryManifest = trial(runManifest).repeated
-	tryJob      = trial(runJob).repeated
+	tryJob      = jobTrial(drawJob).repeated
 )
 
 func campaign(ctx context.Context, try trial, first, count uint64, report func(Outcome)) error {

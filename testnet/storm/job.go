@@ -57,7 +57,7 @@ func drawJob(root uint64) (*job, error) {
 			options.Recipe = "auto"
 		}
 		j.problem.micro = pick(d, 4, 8, 1, 16)
-		if j.problem.micro == 4 && root%3 == 1 { // few enough for teams
+		if j.problem.micro == 4 && root%3 == 1 { // too few for most numbers of peers
 			j.problem.micro = 2
 		}
 		if j.problem.micro == 1 {
@@ -117,7 +117,7 @@ func (d generator) jobPeers(j *job) {
 		}
 		p := sim.Peer{
 			Name:    consensus.Peer(name),
-			Trainer: &descent{quadratic: j.problem, random: seed.Stream(c.Seed, "learn", name)},
+			Trainer: newDescent(j.problem, seed.Stream(c.Seed, "learn", name)),
 			Pace:    law(generator{seed.Stream(c.Seed, "pace", name)}, step),
 			Link:    sim.Link{Latency: j.latency},
 			Limits:  lifecycle.Limits{Steps: uint64(j.problem.total)},

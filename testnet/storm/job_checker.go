@@ -38,6 +38,9 @@ func (r *jobRun) endedUndisturbed() bool {
 
 func (p *jobPeer) complete() bool { return p.agreed != nil && p.agreed.Complete }
 
+// excused reports whether the peer may have a worse model.
+func (p *jobPeer) excused() bool { return (p.faulty || p.short) && !p.complete() }
+
 // checkReports checks what each peer has said about its own end.
 func (r *jobRun) checkReports() {
 	for _, p := range r.ended {
@@ -74,9 +77,8 @@ func (r *jobRun) checkErrors() {
 	lone := r.problem.loneError(1)
 	limit := r.problem.maxError() / lone
 	for _, p := range r.ended {
-		excused := (p.faulty || p.short) && !p.complete()
 		ratio := squaredError(p.model) / lone
-		if !excused && !(ratio <= limit) {
+		if !p.excused() && !(ratio <= limit) {
 			r.failf("error", "peer %s has %.3g times the error of one machine, over the limit of %.3g", p.name, ratio, limit)
 		}
 	}

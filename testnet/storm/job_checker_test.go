@@ -32,7 +32,7 @@ func violatedRule(r *jobRun) string {
 
 // trainAlone returns the final model of one machine that multiplies every learning rate by gain.
 func trainAlone(q quadratic, root uint64, gain float64) []float32 {
-	d := descent{quadratic: q, random: seed.Stream(root, "learn")}
+	d := newDescent(q, seed.Stream(root, "learn"))
 	x := q.initial(d.random)
 	for k := range q.total {
 		d.Follow(float64(k), gain)

@@ -36,11 +36,17 @@ type jobPeer struct {
 	model    []float32         // nil until it has ended
 }
 
-func runJob(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
-	j, err := drawJob(root)
-	if err != nil {
-		return Outcome{}, err
+func jobTrial(draw func(root uint64) (*job, error)) trial {
+	return func(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
+		j, err := draw(root)
+		if err != nil {
+			return Outcome{}, err
+		}
+		return runJob(ctx, j, observer)
 	}
+}
+
+func runJob(ctx context.Context, j *job, observer sim.Observer) (Outcome, error) {
 	r, err := newJobRun(ctx, j, observer)
 	if err != nil {
 		return Outcome{}, err
@@ -52,7 +58,7 @@ func runJob(ctx context.Context, root uint64, observer sim.Observer) (Outcome, e
 	}
 	report := r.report()
 	report.Hash = sim.Hash(models)
-	return Outcome{Seed: root, Recipe: j.config.Options.Recipe, Peers: len(j.config.Peers), Report: report}, nil
+	return Outcome{Seed: j.config.Seed, Recipe: j.config.Options.Recipe, Peers: len(j.config.Peers), Report: report}, nil
 }
 
 func newJobRun(ctx context.Context, j *job, observer sim.Observer) (*jobRun, error) {
@@ -75,7 +81,11 @@ func (r *jobRun) run() {
 	}
 	r.checkReports()
 	r.checkAgreement()
-	r.checkErrors()
+	if r.problem.exact {
+		r.checkExact()
+	} else {
+		r.checkErrors()
+	}
 }
 
 func (r *jobRun) over() bool { return r.network.Now() > r.lastAction && len(r.awaited()) == 0 }

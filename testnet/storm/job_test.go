@@ -12,7 +12,7 @@ var tracedJob = flag.Uint64("job", 0, "print the settings and events of the job 
 func TestJobsEndWithOneGoodModel(t *testing.T) {
 	if *tracedJob > 0 {
 		t.Log(drawJob(*tracedJob))
-		o, err := runJob(t.Context(), *tracedJob, logEvents(t))
+		o, err := jobTrial(drawJob)(t.Context(), *tracedJob, logEvents(t))
 		t.Fatal(o.Findings, err)
 	}
 	err := Jobs(t.Context(), 1, testkit.Scale[uint64](10, 60), func(o Outcome) {

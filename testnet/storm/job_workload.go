@@ -1,8 +1,12 @@
 package storm
 
 import (
+	"encoding/binary"
 	"math"
 	"math/rand/v2"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
 )
 
 // quadratic is the problem of a job: minimise the squared distance to an optimum from noisy gradients, with a learning
@@ -14,6 +18,7 @@ type quadratic struct {
 	noise float64 // standard deviation of each coordinate of a gradient
 	micro int     // micro-batches in a step; 0: it has none
 	rows  int     // in a step, if peers can divide them
+	exact bool    // the noise of a part depends only on its step and index, so one machine has one result
 }
 
 const (
@@ -23,6 +28,8 @@ const (
 	minShare = 0.97
 	// tailExponent sets the probability that one machine exceeds maxError: exp(-14), under one in a million.
 	tailExponent = 14
+	// noisyValues is the number of coordinates with noise in an exact problem.
+	noisyValues = 64
 )
 
 // optimum returns a coordinate of the optimum. It is not zero, so that a model does not improve by shrinking.
@@ -71,46 +78,95 @@ func (q quadratic) maxError() float64 {
 	return q.loneError(minShare) * (1 + float64(2*(math.Sqrt(t)+t)))
 }
 
-// descent is a peer's stochastic gradient descent on a quadratic. It implements train.Accumulator.
+// descent is a peer's stochastic gradient descent on a quadratic. It implements train.Summer.
 type descent struct {
 	quadratic
 	random   *rand.Rand
+	step     int
 	rate     float32 // of the next step, with the gain
-	nans     int     // the number of following steps that yield NaN
-	variance float64 // of the next gradient, over that of a whole batch
+	nans     int     // the number of following gradients that are NaN
+	taken    protocol.Portion
+	gradient []float32
+	// momentum counts as the optimizer's state in an exact problem, and is otherwise nil.
+	momentum []float32
+}
+
+func newDescent(q quadratic, random *rand.Rand) *descent {
+	d := &descent{quadratic: q, random: random, gradient: make([]float32, q.size)}
+	if q.exact {
+		d.momentum = make([]float32, q.size)
+	}
+	return d
 }
 
 func (d *descent) Follow(position, gain float64) float64 {
 	rate := d.rateAt(position)
+	d.step = int(position)
 	d.rate = float32(rate * gain)
 	return rate
 }
 
-func (d *descent) Take(_, count, parts int)        { d.variance = float64(parts) / float64(count) }
-func (d *descent) Batch() (microBatches, rows int) { return d.micro, d.rows }
-
-// Step adds noise of a fixed magnitude and a random sign, which costs one random bit for each parameter.
-func (d *descent) Step(x []float32) (float32, error) {
-	if d.nans > 0 {
-		d.nans--
-		for i := range x {
-			x[i] = float32(math.NaN())
-		}
-		return x[0], nil
-	}
-	loss := squaredError(x)
-	deviation := d.noise * math.Sqrt(max(d.variance, 1))
-	noise := [2]float32{float32(deviation), -float32(deviation)}
-	var signs uint64
-	for i, v := range x {
-		if i%64 == 0 {
-			signs = d.random.Uint64()
-		}
-		x[i] -= float32(d.rate * (v - optimum(i) + noise[signs&1]))
-		signs >>= 1
-	}
-	return float32(loss), nil
+func (d *descent) Take(first, count, parts int) {
+	d.taken = protocol.Portion{First: first, Count: count, Of: parts}
 }
 
-func (*descent) State() ([]byte, error) { return nil, nil }
-func (*descent) Restore([]byte) error   { return nil }
+func (d *descent) Batch() (microBatches, rows int) { return d.micro, d.rows }
+func (d *descent) Moments() []float32              { return d.momentum }
+func (*descent) Checksum() uint32                  { return 0 }
+
+func (d *descent) Step(x []float32) (float32, error) {
+	parts := max(d.micro, d.rows, 1)
+	d.Take(0, parts, parts)
+	loss := d.Gradient(x, d.gradient)
+	d.Apply(x, d.gradient)
+	return loss, nil
+}
+
+func (d *descent) Gradient(x, gradient []float32) float32 {
+	if d.nans > 0 {
+		d.nans--
+		for i := range gradient {
+			gradient[i] = float32(math.NaN())
+		}
+		return gradient[0]
+	}
+	for i, v := range x {
+		gradient[i] = v - optimum(i)
+	}
+	if t := d.taken; d.exact {
+		for part := t.First; part < t.First+t.Count; part++ {
+			addNoise(gradient[:min(len(x), noisyValues)], d.noise/float64(t.Count), rand.NewPCG(uint64(d.step), uint64(part)))
+		}
+	} else {
+		addNoise(gradient, d.noise/math.Sqrt(t.Fraction()), d.random)
+	}
+	return float32(squaredError(x))
+}
+
+// addNoise adds noise of a fixed magnitude and a random sign, which costs one random bit for each parameter.
+func addNoise(gradient []float32, magnitude float64, random rand.Source) {
+	noise := [2]float32{float32(magnitude), -float32(magnitude)}
+	var signs uint64
+	for i := range gradient {
+		if i%64 == 0 {
+			signs = random.Uint64()
+		}
+		gradient[i] += noise[signs&1]
+		signs >>= 1
+	}
+}
+
+func (d *descent) Apply(x, gradient []float32) {
+	if d.exact {
+		vec.Combine(d.momentum, vec.Scaled(0.5, gradient), 0.5, d.momentum)
+		gradient = d.momentum
+	}
+	vec.Axpy(x, -d.rate, gradient)
+}
+
+func (d *descent) State() ([]byte, error) { return binary.Append(nil, binary.LittleEndian, d.momentum) }
+
+func (d *descent) Restore(state []byte) error {
+	_, err := binary.Decode(state, binary.LittleEndian, d.momentum)
+	return err
+}

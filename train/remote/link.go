@@ -63,7 +63,7 @@ type Step struct {
 	// a step covers, or 0 for one.
 	Rate   float64
 	Stride int
-	// Batch is set if the client trains the Portion that it is given.
+	// Batch is set if the client can share its batches.
 	Batch Batch
 	// Limit and Epoch are zero unless the client reports them.
 	Limit Limit

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -43,6 +44,8 @@ type Config struct {
 	Clocked bool
 	// Sharing says that the run's settings let its peers share batches.
 	Sharing bool
+	// Sums, if set, serves the connection on which a trainer submits gradients, until that ends.
+	Sums func(io.Reader, io.Writer)
 }
 
 // Listener listens on a Unix socket, and accepts one trainer at a time.
@@ -215,6 +218,10 @@ func (l *Listener) receive(conn net.Conn) error {
 		l.attachReader(link, m)
 		return nil
 	}
+	if m.Kind == "sums" && l.config.Sums != nil {
+		l.attachSums(link, m)
+		return nil
+	}
 	t := &Trainer{link: link, hello: m}
 	if err = l.welcome(t); err != nil {
 		return errors.Join(err, t.Release())
@@ -246,6 +253,7 @@ func (l *Listener) welcome(t *Trainer) error {
 	}
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	welcome.Sharing = l.config.Sharing
+	welcome.Sums = l.config.Sums != nil
 	welcome.Reader = t.hello.Reader
 	if t.slot != nil {
 		welcome.Bytes, welcome.Offsets = t.slot.size, nil

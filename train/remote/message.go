@@ -83,6 +83,7 @@ type Message struct {
 	Stride  int     `json:"stride,omitempty"`
 
 	Sharing bool  `json:"sharing,omitempty"` // welcome: see Config.Sharing
+	Sums    bool  `json:"sums,omitempty"`    // welcome: see Config.Sums
 	Batch   Batch `json:"batch,omitzero"`    // step: see Step
 
 	Limit Limit `json:"limit,omitzero"` // step: see Step
@@ -109,7 +110,7 @@ type Place struct {
 	Clock   *float64 `json:"clock,omitempty"`   // the run's position, in steps of the script as written
 	Advance float64  `json:"advance,omitempty"` // by which the step is expected to move it
 	Gain    float64  `json:"gain,omitempty"`    // factor on the learning rate
-	Portion *Portion `json:"portion,omitempty"` // nil: whole batches, in an order of this peer's own
+	Portion *Portion `json:"portion,omitempty"` // set only by agents of release 0.4.0
 	Missing *Parts   `json:"missing,omitempty"` // that no peer has trained; nil: unknown
 }
 
@@ -136,12 +137,17 @@ type Epoch struct {
 
 // Batch describes the batch of a client's last step.
 type Batch struct {
-	MicroBatches int     `json:"micro_batches"`
-	Rows         int     `json:"rows,omitempty"`     // in all of them
-	Splits       bool    `json:"splits,omitempty"`   // the client accepts Portion.Rows
-	Whole        bool    `json:"whole,omitempty"`    // it has trained the whole batch in place of its Portion
-	Work         float64 `json:"work,omitempty"`     // seconds in forward and backward passes
-	Momentum     float64 `json:"momentum,omitempty"` // the share of the previous update that its optimizer keeps
+	MicroBatches int    `json:"micro_batches"`
+	Rows         int    `json:"rows,omitempty"`     // in all of them
+	Splits       bool   `json:"splits,omitempty"`   // the client can train some of the rows of a micro-batch
+	Sums         bool   `json:"sums,omitempty"`     // it has offered the batch on its connection for sums
+	Position     uint64 `json:"position,omitempty"` // the clock after the step, if that was the script's own
+	Missed       uint64 `json:"missed,omitempty"`   // rows that the run's sums have lacked so far
+
+	// The agent ignores these fields, which clients of release 0.4.0 send.
+	Whole    bool    `json:"whole,omitempty"`    // it has trained the whole batch in place of its Portion
+	Work     float64 `json:"work,omitempty"`     // seconds in forward and backward passes
+	Momentum float64 `json:"momentum,omitempty"` // the share of the previous update that its optimizer keeps
 }
 
 // Portion is the range of the next batch that a client trains: Count of its Of equal parts, from index First on.

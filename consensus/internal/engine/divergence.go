@@ -107,7 +107,7 @@ func (m *Machine) rollBack(d protocol.Diverged, steps int) {
 		}
 	case m.policy.Conserves || m.coder != nil || len(replicas) == 0:
 		m.MoveTo(m.block.Origin())
-	case m.block.division.Peers > 0: // the neighbours that keep up train from the same model
+	case m.shares: // the replicas are from before the shared steps
 		m.MoveTo(m.block.Origin())
 	default:
 		m.MoveTo(m.meanOf(replicas))

@@ -40,6 +40,7 @@ type Machine struct {
 	mix       Mix
 	influence influence
 	guard     guard
+	shares    bool           // see Shares
 	divider   *shard.Divider // nil unless data are pooled
 	coder     Coder          // the rule, if it is one
 	lastSave  protocol.Time

@@ -71,7 +71,7 @@ func (m *Machine) Active() iter.Seq[*Neighbour] {
 
 // overdue reports whether the block in flight is a pause.
 func (m *Machine) overdue() bool {
-	usual := float64(m.timing.Step) * float64(m.block.Requested) * m.block.division.Fraction()
+	usual := float64(m.timing.Step) * float64(m.block.Requested)
 	return m.pauseAfter > 0 && usual > 0 && float64(m.now.Sub(m.block.Began)) > m.pauseAfter*usual
 }
 

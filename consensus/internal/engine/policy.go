@@ -102,12 +102,6 @@ type Corrector interface {
 	Correction() []float32
 }
 
-// BatchDivider is a rule whose peers may divide each batch.
-type BatchDivider interface {
-	// Division is called after Steps, and returns the Division of the next Train.
-	Division() protocol.Division
-}
-
 // Publisher is a rule that replaces the publish at the end of a block.
 type Publisher interface {
 	Publish(m *Machine, steps int)

@@ -24,7 +24,6 @@ type Block struct {
 	position float64 // of Start
 	moved    bool    // the estimate no longer equals Start
 	cut      bool    // CutTrain was emitted
-	division protocol.Division
 	batch    float64 // pooled data: the batch size relative to the normal one
 }
 
@@ -49,10 +48,6 @@ func (m *Machine) BeginBlock() {
 	train := protocol.Train{Block: m.block.Number, Params: m.model.params, Steps: m.block.Requested}
 	if c, ok := m.policy.Rule.(Corrector); ok {
 		train.Drift = c.Correction()
-	}
-	if d, ok := m.policy.Rule.(BatchDivider); ok {
-		train.Division = d.Division()
-		m.block.division = train.Division
 	}
 	if m.divider != nil {
 		train.Share = m.divider.Next(train.Steps)
@@ -90,10 +85,10 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	if m.endPause() || done.Untimed {
 		took = 0
 	}
-	wholeBatches := took.Times(1 / done.Portion.Fraction())
-	m.timing.recordBlock(wholeBatches, done.Steps, m.policy.SteadyStep)
+	m.timing.recordBlock(took, done.Steps, m.policy.SteadyStep)
 	m.model.loss = done.Loss
-	if m.Joining() && len(m.replicas()) > 0 {
+	m.shares = done.Step > 0
+	if m.Joining() && len(m.replicas()) > 0 && !m.shares {
 		m.finishJoin()
 		m.Emit(protocol.Lost{Round: m.Round(), Steps: done.Steps, Reason: protocol.ReasonJoining})
 		m.BeginBlock()
@@ -128,6 +123,9 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.beginWait()
 }
+
+// Shares reports whether the last block was a step that the peers have taken together; see protocol.Trained.Step.
+func (m *Machine) Shares() bool { return m.shares }
 
 func (m *Machine) beginWait() {
 	m.phase, m.round.waitStart = waiting, m.now

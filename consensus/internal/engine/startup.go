@@ -68,7 +68,9 @@ func (m *Machine) Snapshots() (all []protocol.Snapshot) {
 	}
 	add(m.Self(), m.uplink.last)
 	for n := range m.Live() {
-		add(n.Name, n.Replica)
+		if !m.shares { // or else the replica is from before the shared steps
+			add(n.Name, n.Replica)
+		}
 	}
 	return all
 }

@@ -56,6 +56,13 @@ func (m *Machine) SkipPublish(steps int, midBlock bool) {
 	})
 }
 
+// Withhold is Publish for an estimate that the neighbours have already. Only a new link, or a joining peer, gets it.
+func (m *Machine) Withhold(steps int) {
+	m.uplink.last = m.NextEstimate()
+	m.uplink.last.Work = steps
+	m.Emit(protocol.Published{Round: m.Round(), Seq: m.Seq(), Steps: steps, Loss: m.Loss()})
+}
+
 // Publish sends the estimate to the live partners of this round, except over a lagging link that is busy. steps is
 // the length of the finished block, or 0.
 func (m *Machine) Publish(steps int, midBlock bool) {

@@ -14,7 +14,6 @@ type promise struct {
 	from     *neighbour
 	id       uint64
 	index    int
-	step     float64           // see ask.step
 	deadline protocol.Time     // for the ask
 	ask      protocol.Fragment // zero until it arrives
 }
@@ -39,9 +38,7 @@ func (m *Machine) receiveOffer(n *neighbour, f protocol.Fragment) string {
 	}
 	own.promised++
 	n.promises++
-	m.promises = append(m.promises, &promise{
-		from: n, id: f.ID, index: f.Index, step: n.batch.Step, deadline: m.now.Add(m.timeout(n)),
-	})
+	m.promises = append(m.promises, &promise{from: n, id: f.ID, index: f.Index, deadline: m.now.Add(m.timeout(n))})
 	m.send(n, protocol.Fragment{Kind: protocol.FragmentAccept, ID: f.ID, Index: f.Index})
 	return ""
 }
@@ -53,12 +50,10 @@ func (m *Machine) slots() int { return max(m.layout.Count, 64) }
 func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
 	own, slots := m.fragments[f.Index], m.slots()
 	switch {
-	case m.phase == protocol.PhaseJoining || m.stalled() || m.avoids(n) || n.timeouts > 1 && m.now < n.resumeAt:
+	case m.phase == protocol.PhaseJoining || m.stalled() || m.shares || n.timeouts > 1 && m.now < n.resumeAt:
 		return false
 	case slices.ContainsFunc(m.promises, func(p *promise) bool { return p.from == n && p.index == f.Index }):
 		return false
-	case m.Waiting() && n.batch.Step > 0 && (own.ask == nil || own.ask.stage > offered):
-		return len(m.promises)+m.queued(protocol.FragmentAnswer) < 2*slots // asks wait for earlier ones of their routes
 	case len(m.promises)+m.queued(protocol.FragmentAnswer) >= slots:
 		return false
 	case n.promises+n.queued(protocol.FragmentAnswer) >= m.fairShare(slots):
@@ -90,8 +85,7 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) planAnswers() {
 	m.removePromises(func(p *promise) bool {
 		own := &m.fragments[p.index]
-		early := m.Waiting() && m.sharing.isEarly(p)
-		if p.ask.Data == nil || own.ask != nil || m.held(p.index) || m.batchIsFull() || early {
+		if p.ask.Data == nil || own.ask != nil || m.held(p.index) || m.batchIsFull() {
 			return false
 		}
 		share, gain := m.settle(p)
@@ -101,7 +95,6 @@ func (m *Machine) planAnswers() {
 		}
 		task := m.moveTask(protocol.OpAnswer, p.from, p.index, p.ask.Data, share)
 		task.Gain, task.Compact = gain, p.ask.Compact
-		task.Nearest = m.Waiting() // the trainer infers the gradient of the batch from this average
 		task.Room = m.roomFor(p, gain)
 		m.add(task, func(out protocol.Outcome) {
 			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
@@ -117,7 +110,6 @@ func (m *Machine) planAnswers() {
 		})
 		own.answers++
 		m.markMet(p.from, p.index)
-		m.sharing.passed(p.from, p.index, p.step)
 		return true
 	})
 }

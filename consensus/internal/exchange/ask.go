@@ -16,10 +16,9 @@ type ask struct {
 	id          uint64
 	began       protocol.Time // of the offer
 	deadline    protocol.Time
-	data        []byte  // of the ask until it is sent, later of the answer
-	share, gain float32 // a share before the answer is that of a route
+	data        []byte // of the ask until it is sent, later of the answer
+	share, gain float32
 	compact     bool
-	step        float64 // the shared step after which it was offered
 	own, theirs float64 // the positions of the values in the ask, and of those that the answer compares with them
 }
 
@@ -48,7 +47,7 @@ const (
 
 // slowness returns the step time of n over this peer's, or 1 if either is unknown.
 func (m *Machine) slowness(n *neighbour) float64 {
-	if m.stepTime.Mean == 0 || n.stepTime == 0 || m.keepsStepWith(n) {
+	if m.stepTime.Mean == 0 || n.stepTime == 0 {
 		return 1
 	}
 	return float64(n.stepTime) / float64(m.stepTime.Mean)
@@ -124,7 +123,7 @@ func (m *Machine) partnerAmong(ready []*neighbour, index int, except []*neighbou
 
 // planAsks encodes the fragments that are most overdue, as many as the links and the time budget allow.
 func (m *Machine) planAsks() {
-	if m.shares() || !m.mayAsk() {
+	if m.shares || !m.mayAsk() {
 		return
 	}
 	room := m.roomForAsks()
@@ -222,7 +221,6 @@ func (m *Machine) beginAsk(a *ask, class int) {
 func (m *Machine) offer(a *ask) {
 	m.lastID++
 	a.to.unasked = 0
-	a.step = m.sharing.own.Step
 	a.id, a.stage, a.began, a.deadline = m.lastID, offered, m.now, m.now.Add(m.timeout(a.to))
 	a.deadline = a.deadline.Add(m.blockTime().Times(min(m.slowness(a.to), maxHold)))
 	m.send(a.to, protocol.Fragment{Kind: protocol.FragmentOffer, ID: a.id, Index: a.index})
@@ -241,8 +239,6 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		share, gain := m.propose(n)
 		if s, ok := m.driftShare(n, a.index); ok {
 			share, gain = s, 0
-		} else if a.share > 0 {
-			share, gain = a.share, 0
 		}
 		m.send(n, protocol.Fragment{
 			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data, Compact: a.compact,
@@ -271,12 +267,6 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) offerElsewhere(a *ask) {
 	if m.phase == protocol.PhaseFinishing { // no block delays its next offer
 		a.to.resumeAt = max(a.to.resumeAt, m.now.Add(health.PollInterval/2))
-	}
-	if m.shares() || a.share > 0 { // the next step brings another try
-		m.sharing.passed(a.to, a.index, a.step)
-		m.sharing.irregular = true
-		m.closeAsk(a)
-		return
 	}
 	a.declined = append(a.declined, a.to)
 	next := m.partnerFor(a.index, a.declined)
@@ -323,7 +313,6 @@ func (m *Machine) planApplies() {
 			}
 		})
 		m.markMet(a.to, i)
-		m.sharing.passed(a.to, i, a.step)
 		m.closeAsk(a)
 	}
 }

@@ -18,6 +18,7 @@ type training struct {
 	loss     float32
 	stepTime health.StepTime
 	slow     bool
+	shares   bool              // the last block was a shared step
 	onDevice bool              // a turn with tasks waits for an accelerator
 	worth    float64           // see protocol.Trained.ExchangeWorth
 	readable bool              // see protocol.Device.Readable
@@ -47,7 +48,7 @@ func (m *Machine) beginBlock() {
 		m.lastSave = m.now
 		m.emit(protocol.Save{Round: m.round})
 	}
-	m.emit(protocol.Train{Block: m.block, Steps: m.config.LocalSteps, Division: m.divide()})
+	m.emit(protocol.Train{Block: m.block, Steps: m.config.LocalSteps})
 }
 
 func (m *Machine) cancelBlock() {
@@ -77,15 +78,15 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	if done.Steps > 0 { // a peer that waits for others to start takes turns without steps
 		m.tick()
 		m.advanceAll(done.Advance)
+		m.noteSharing(done.Step)
 	}
-	took := m.endPortion(done)
+	took := m.now.Sub(m.began)
 	if !done.Untimed && done.Steps > 0 {
 		m.stepTime.AddAtMost((took+done.Device.Queued)/protocol.Duration(done.Steps), maxOutlier)
 	}
 	m.followLoss()
 	for _, n := range m.neighbours {
-		timesItsAsks := m.slowerThan(n) || m.stepTime.Samples == 1
-		if timesItsAsks || done.Course.Layout.Divisible() {
+		if timesItsAsks := m.slowerThan(n) || m.stepTime.Samples == 1; timesItsAsks {
 			m.sendStatus(n)
 		}
 	}
@@ -98,10 +99,23 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 }
 
+// noteSharing takes protocol.Trained.Step. Peers that share steps have one model, so they exchange no fragments.
+func (m *Machine) noteSharing(step float64) {
+	if m.shares = step > 0; !m.shares {
+		return
+	}
+	m.placeAll(step)
+	m.dropPromises(func(*promise) bool { return true })
+	for i := range m.fragments {
+		if a := m.fragments[i].ask; a != nil {
+			m.cancelAsk(a)
+		}
+	}
+}
+
 // stalled reports whether a block and its turn take far longer than usual, as when a script evaluates its model.
 func (m *Machine) stalled() bool {
-	return m.phase == protocol.PhaseTraining && !m.Waiting() &&
-		m.now.Sub(m.began) > health.MinTimeout+maxOutlier*m.blockTime()
+	return m.phase == protocol.PhaseTraining && m.now.Sub(m.began) > health.MinTimeout+maxOutlier*m.blockTime()
 }
 
 // diverge reports a divergence, and stops the peer if it was the last try.

@@ -36,7 +36,7 @@ func (m *Machine) beginFinish(ev protocol.Finish) {
 		return
 	}
 	m.cancelBlock()
-	m.sharing.average = average{}
+	m.shares = false
 	drifts := ev.Drifts && m.heard <= m.round+m.round/driftLead
 	m.missed = m.missed && !drifts
 	m.recordMissed()

@@ -59,7 +59,6 @@ func (m *Machine) refetch() {
 		return
 	}
 	m.cancelBlock()
-	m.sharing.reset()
 	m.placeAll(m.saved)
 	m.beginJoin(m.phase != protocol.PhaseJoining || m.join.again)
 	m.turn = turn{number: m.turn.number}

@@ -15,7 +15,6 @@
 // Of two unequal peers the faster one asks, just before the slower one is due to end its block.
 //
 // Read turn.go first, then ask.go and answer.go. With a large model, overlap.go moves most work into the blocks.
-// Peers that share each batch also follow batches.go.
 package exchange
 
 import (
@@ -45,8 +44,6 @@ type Config struct {
 	EqualWeights bool
 	RateCap      float64
 	Attackers    int // 0: no robust rule
-
-	Shares, ForcesSharing bool // see recipe.Batches
 }
 
 // Machine is one peer. It is not safe for concurrent use.
@@ -75,7 +72,6 @@ type Machine struct {
 	join      join
 	origin    uint64 // hash of the parameters with which training began; 0: they were fetched or restored
 	finish    finish
-	sharing   sharing
 }
 
 // fragmentState is what a peer knows about one of its fragments.
@@ -103,7 +99,6 @@ func New(c Config) *Machine {
 		phase: protocol.PhaseTraining, view: view{linked: map[protocol.Peer]bool{}, withoutClock: map[protocol.Peer]bool{}},
 	}
 	m.fragments, m.large = make([]fragmentState, m.layout.Count), m.layout.Large()
-	m.sharing.planner.Forced = c.ForcesSharing
 	for _, name := range c.Connected {
 		m.linked[name] = true
 	}
@@ -223,9 +218,6 @@ func (m *Machine) dispatch(ev protocol.Event) {
 func (m *Machine) Wake() protocol.Time {
 	if m.stopped {
 		return protocol.Never
-	}
-	if m.Waiting() && !m.turn.open() {
-		return max(m.now, min(m.nextStatus, m.sharing.round.Deadline))
 	}
 	return max(m.now, m.nextStatus)
 }

@@ -23,7 +23,6 @@ func (m *Machine) receive(from protocol.Peer, message protocol.Message) string {
 	switch f.Kind {
 	case protocol.FragmentStatus:
 		n.hops, n.lastID, n.compact = min(f.Index, noRoute), f.ID, f.Compact
-		n.hearBatch(f)
 	case protocol.FragmentOffer:
 		return m.receiveOffer(n, f)
 	case protocol.FragmentAsk:
@@ -81,7 +80,6 @@ func (m *Machine) hear(n *neighbour, f protocol.Fragment) {
 func (m *Machine) sendStatus(n *neighbour) {
 	if m.started {
 		status := protocol.Fragment{Kind: protocol.FragmentStatus, ID: m.lastID, Index: m.hops(), Compact: true}
-		m.describeBatch(&status)
 		m.send(n, status)
 	}
 }

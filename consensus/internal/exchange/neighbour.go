@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/starling-ml/starling/consensus/internal/batches"
 	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
@@ -34,10 +33,6 @@ type neighbour struct {
 	compact      bool   // it accepts compact asks and answers
 	lastID       uint64 // of its offers
 	heardAt      uint64 // training.blocks at its last message
-
-	batch      batches.Partner
-	batchSteps uint64    // its steps in the last status
-	paired     []float64 // by fragment: the shared step after which the last exchange began
 
 	met       []protocol.Time // by fragment: the last exchange
 	retried   []bool          // by fragment: the last ask did not decode
@@ -96,7 +91,6 @@ func (m *Machine) neighbourFor(name protocol.Peer) *neighbour {
 	n := &neighbour{
 		name: name, window: minWindow, heardAt: m.lastHeard[name], requested: map[int]protocol.Time{},
 		met: make([]protocol.Time, m.layout.Count), retried: make([]bool, m.layout.Count),
-		paired: make([]float64, m.layout.Count),
 	}
 	if m.config.Attackers > 0 {
 		n.distances = make([]float64, m.layout.Count)

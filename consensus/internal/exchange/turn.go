@@ -39,7 +39,7 @@ func (m *Machine) add(task protocol.Task, then func(protocol.Outcome)) {
 
 func (t *turn) open() bool { return len(t.jobs) > 0 }
 
-// proceed runs after every event. A peer that trains whole batches begins a block as soon as its turn has ended.
+// proceed runs after every event. A peer that trains begins a block as soon as its turn has ended.
 // The other peers take a turn whenever there is work.
 func (m *Machine) proceed() {
 	if !m.started || m.stopped {
@@ -50,7 +50,6 @@ func (m *Machine) proceed() {
 	}
 	switch {
 	case m.turn.open():
-	case m.Waiting() && m.continueWait():
 	case m.phase == protocol.PhaseTraining:
 		if !m.inFlight {
 			m.beginBlock()
@@ -73,7 +72,6 @@ func (m *Machine) plan() {
 		m.planAnswers()
 		m.planCatchUp()
 		m.planReads()
-		m.planAverage()
 		if !m.overlaps() {
 			m.planAsks()
 		}
@@ -156,7 +154,6 @@ func (m *Machine) exchanged(n *neighbour, index int, a *ask, out protocol.Outcom
 	if a != nil {
 		gain = float64(max(a.gain, 1))
 	}
-	m.sharing.irregular = m.sharing.irregular || !decoded
 	n.timeouts, n.weight, n.influence = 0, n.weight+moved, n.influence+float64(gain*moved)
 	m.turn.ownWeight += out.Decoded - moved
 	if decoded || a != nil { // only the asking peer gets samples of the other blocks

@@ -32,8 +32,6 @@ func (m *Machine) propose(n *neighbour) (share, gain float32) {
 	switch {
 	case m.config.Samples != nil:
 		return m.shareBySamples(n), 0
-	case m.sharing.own.Step > 0 && n.batch.Step > 0:
-		return m.shareByPortions(n)
 	case m.config.EqualWeights || max(c, 1/c) <= health.SlowRatio:
 		return 0.5, 0
 	case c < 1:
@@ -61,20 +59,6 @@ func (m *Machine) propose(n *neighbour) (share, gain float32) {
 func (m *Machine) shareBySamples(n *neighbour) float32 {
 	weight := m.slowness(n) * m.config.Samples.Of(n.name) / m.config.Samples.Of(m.config.Self)
 	return float32(weight / (1 + weight))
-}
-
-// shareByPortions lets the last update of each peer count with its part of the shared batch. The training losses of
-// unequal portions say nothing about skew.
-//
-// A spare peer enlarges its noisy update only by the root of its slowness, because the rounding error of that stays in
-// its model. The gain of the following steps makes up for the rest of its lag.
-func (m *Machine) shareByPortions(n *neighbour) (share, gain float32) {
-	c := math.Sqrt(m.slowness(n))
-	weight := n.batch.Fraction() / m.sharing.own.Fraction() / c
-	if c > health.SlowRatio {
-		gain = float32(min(c, m.config.RateCap))
-	}
-	return float32(weight / (1 + weight)), gain
 }
 
 // ramp interpolates from low to high as x goes from lo to hi, on logarithmic scales.

@@ -37,15 +37,14 @@ var consensusRules = map[string]importRule{
 		why:  "the store knows where parameters are, and nothing of peers or time",
 		pure: true,
 	},
-	"consensus/internal/batches": {
-		may:  []string{"consensus/protocol", "consensus/shard", "consensus/internal/health"},
-		why:  "both kinds of machine divide batches by it",
+	"internal/summing": {
 		pure: true,
+		may:  []string{"consensus/protocol", "consensus/shard", "train", "vec", "internal/seed", "internal/floats"},
+		why:  "both drivers run it beside the lifecycle",
 	},
 	"consensus/internal/exchange": {
 		may: []string{
 			"consensus/protocol", "consensus/fragment", "consensus/internal/health", "vec", "internal/seed",
-			"consensus/internal/batches", "consensus/shard",
 		},
 		why:  "it knows neither the engine nor any recipe",
 		pure: true,
@@ -96,7 +95,7 @@ var consensusRules = map[string]importRule{
 		may: []string{
 			"consensus/protocol", "consensus/codec", "consensus/internal/health",
 			"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
-			"consensus/internal/coding", "consensus/internal/batches", "consensus/shard", "vec", "topology", "internal/seed",
+			"consensus/internal/coding", "consensus/shard", "vec", "topology", "internal/seed",
 		},
 		why:  "a recipe combines policies and does not construct machines",
 		pure: true,

@@ -37,6 +37,10 @@ var nodeRules = map[string]importRule{
 		may: []string{"internal/notice", "node/config", "train/remote", "internal/subprocess", "internal/sequence"},
 		why: "supervising a process is independent of what it trains",
 	},
+	"node/internal/sums": {
+		may: []string{"consensus/protocol", "internal/summing", "internal/floats"},
+		why: "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
+	},
 	"node/internal/speaker": {
 		may: []string{"consensus", "internal/environ"},
 		why: "the speaker is chosen by name, and the notes mean nothing to the agent",
@@ -50,7 +54,7 @@ var nodeRules = map[string]importRule{
 			"internal/notice",
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
 			"consensus/fragment", "consensus/protocol", "node/checkpoint", "consensus/retention", "internal/cores",
-			"internal/sequence",
+			"internal/sequence", "internal/summing", "node/internal/sums",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},
@@ -72,7 +76,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node": {
 		may: []string{
-			"internal/notice", "internal/sequence", "internal/environ",
+			"internal/notice", "internal/sequence", "internal/environ", "internal/summing", "internal/floats",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard", "consensus/protocol",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",

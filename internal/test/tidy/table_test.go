@@ -16,7 +16,8 @@ const gonum = "gonum.org/v1/gonum/"
 
 // layers orders the top-level folders. A package imports only from its own folder and from earlier ones.
 var layers = []string{
-	"python", "internal", "vec", "topology", "consensus", "wire", "train", "settings", "observe", "gossip", "node",
+	"python", "internal", "vec", "topology", "consensus", "wire", "train", "internal/summing",
+	"settings", "observe", "gossip", "node",
 	"testnet", "cmd", "examples", "scripts", "deploy",
 }
 
@@ -38,6 +39,7 @@ var baseRules = map[string]importRule{
 		pure:   true,
 	},
 	"internal/test/bench": {why: "all benchmarks take their medians alike"},
+	"internal/floats":     {why: "pure packages do not use unsafe"},
 	"internal/cores":      {why: "pure packages start no goroutines, so their callers supply the cores"},
 	"internal/elide":      {why: "drawings of graphs and reports shorten names alike", pure: true},
 	"topology": {
@@ -92,7 +94,7 @@ var baseRules = map[string]importRule{
 		why:    "the generator of the kernels is a separate module",
 	},
 	"wire": {
-		may:    []string{"consensus", "consensus/fragment", "consensus/protocol", "vec"},
+		may:    []string{"consensus", "consensus/fragment", "consensus/protocol", "vec", "internal/floats"},
 		others: []string{"github.com/klauspost/compress/huff0"},
 		why:    "bytes are decoded without a network, so that they can be fuzzed",
 	},

@@ -77,7 +77,7 @@ var testnetRules = map[string]importRule{
 	"testnet/sim": {
 		may: []string{
 			"consensus", "consensus/fragment", "consensus/protocol", "topology", "train", "wire", "vec", "observe",
-			"consensus/lifecycle", "consensus/lineage", "internal/seed",
+			"consensus/lifecycle", "consensus/lineage", "internal/seed", "internal/summing",
 		},
 		why: "a simulation must run without sockets, on the same state machine as a real peer",
 	},

@@ -10,6 +10,7 @@ import (
 
 // divisions follows how the peers divide their batches.
 type divisions struct {
+	shared bool // the last batch was
 	latest string
 	blocks int      // in a row that latest describes
 	peers  int      // in the last printed division
@@ -22,6 +23,7 @@ const steadyBlocks = 4
 // Division is called for each block, and prints how the peers divide a batch when that has changed.
 func (r *Reporter) Division(d protocol.Division) {
 	s := &r.divisions
+	s.shared = d.Shared()
 	if text := describeDivision(d); text != s.latest {
 		s.latest = text
 		s.blocks = 0
@@ -47,8 +49,6 @@ func describeDivision(d protocol.Division) string {
 		return "each peer takes whole batches: " + d.Obstacle
 	case d.Peers == 0:
 		return ""
-	case d.Teams > 1:
-		return describeTeams(d)
 	case d.Rows && d.Peers == 1:
 		return fmt.Sprintf("one peer takes all %d rows", d.Of)
 	case d.Rows: // the portions change with every step
@@ -59,15 +59,4 @@ func describeDivision(d protocol.Division) string {
 		return fmt.Sprintf("each of %d peers takes %d of %d micro-batches", d.Peers, d.Most, d.Of)
 	}
 	return fmt.Sprintf("each of %d peers takes %d to %d of %d micro-batches", d.Peers, d.Least, d.Most, d.Of)
-}
-
-func describeTeams(d protocol.Division) string {
-	grain := fmt.Sprintf("%d micro-batches", d.Of)
-	if d.Rows {
-		grain = fmt.Sprintf("%d rows", d.Of)
-	}
-	if d.Span == 1 {
-		return fmt.Sprintf("a step has only %v for %d peers, and its gradient allows no gain so far", grain, d.Peers)
-	}
-	return fmt.Sprintf("%d peers divide %d batches of %v in each step, for a gain of %[2]d", d.Peers, d.Span, grain)
 }

@@ -29,16 +29,12 @@ func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
 	repeat(9, four)
 	repeat(9, three)
 	repeat(9, protocol.Division{Portion: four.Portion, Rows: true, Peers: 2})
-	repeat(9, protocol.Division{Portion: four.Portion, Peers: 16, Teams: 2, Span: 1})
-	repeat(9, protocol.Division{Portion: four.Portion, Peers: 16, Teams: 2, Span: 2})
 	repeat(9, protocol.Division{Obstacle: "a reason"})
 	want := []string{
 		"batches    each of 4 peers takes 2 of 8 micro-batches",
 		"batches    each of 4 peers takes 1 to 3 of 8 micro-batches",
 		"batches    each of 3 peers takes 2 to 3 of 8 micro-batches",
 		"batches    2 peers divide the 8 rows of each batch",
-		"batches    a step has only 8 micro-batches for 16 peers, and its gradient allows no gain so far",
-		"batches    16 peers divide 2 batches of 8 micro-batches in each step, for a gain of 2",
 		"batches    each peer takes whole batches: a reason",
 	}
 	if !slices.Equal(said, want) {

@@ -29,11 +29,13 @@ type scriptLimits struct {
 	hold     string
 	saidHold string
 	seen     uint64
+	missed   uint64
 }
 
 // Limits is called for each block. Once the peer has averaged with others, it prints why the script allows no gain.
 func (r *Reporter) Limits(block worker.Result) {
 	r.hold = cmp.Or(block.Hold, r.hold)
+	r.missed = cmp.Or(block.Missed, r.missed)
 	r.seen = cmp.Or(block.Seen, r.seen)
 	noGain := block.Course.MaxGain == 1
 	if r.averaged && noGain && r.hold != r.saidHold {
@@ -47,6 +49,9 @@ func (r *Reporter) printSamples(s job.Status) {
 	c := s.Coverage
 	trained := max(uint64(float64(c.Samples)*(1-c.MissingShare())), r.seen)
 	switch {
+	case r.missed > 0:
+		notice.Summary.Sayf(r.Say, "samples",
+			"%d were missing from their batches, because a peer was late and this loop cannot repeat its work", r.missed)
 	case c.Samples == 0:
 	case trained >= c.Samples:
 		notice.Summary.Sayf(r.Say, "samples", "all %d were trained", c.Samples)

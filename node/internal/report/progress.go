@@ -136,7 +136,11 @@ func (r *Reporter) printProgress(s Status) {
 		used, all, age = len(r.partners), max(len(r.partners), s.Links), ""
 	}
 	if p := s.Progress; p != nil {
-		r.Say("%s   %s%s%s%s", p.Position(), loss, partners(used, all, s.Links), p.Pace(), r.slowest()+r.shards())
+		company := partners(used, all, s.Links)
+		if r.divisions.shared && used > 0 {
+			company = "sharing batches with " + counted(used, "neighbour")
+		}
+		r.Say("%s   %s%s%s%s", p.Position(), loss, company, p.Pace(), r.slowest()+r.shards())
 	} else if coded {
 		r.Say("step %-6d  %s%s", s.Steps, loss, r.codedRounds(elapsed, used, all))
 	} else {

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"encoding/hex"
 	"math"
 
@@ -46,12 +45,6 @@ func (e *External) placeOf(job consensus.Train) remote.Place {
 		place.Clock, place.Advance, place.Gain = &job.Clock.Position, job.Clock.Advance, job.Clock.Gain
 	}
 	place.Missing = e.missing.Load()
-	d := job.Division
-	if p := cmp.Or(d.Portion, d.Opening); p.Of > 0 {
-		place.Portion = &remote.Portion{
-			First: p.First, Count: p.Count, Of: p.Of, Rows: d.Rows, Noise: d.Noise, Inexact: d.Inexact,
-		}
-	}
 	return place
 }
 
@@ -81,8 +74,8 @@ func (e *External) recordCourse(r *Result, done remote.Step) {
 		r.Course.MaxGain = done.Limit.Gain
 		r.Hold = done.Limit.Why
 		recordEpoch(r, done.Epoch)
-		if r.Course.Follows && done.Stride <= 1 {
-			recordBatch(&r.Course, done.Batch)
+		if r.Course.Follows {
+			recordBatch(r, done.Batch)
 		}
 	}
 }
@@ -97,14 +90,12 @@ func recordEpoch(r *Result, epoch remote.Epoch) {
 	}
 }
 
-// recordBatch adds to a course what the trainer reports about a batch that it can divide.
-func recordBatch(c *consensus.Course, b remote.Batch) {
+// recordBatch adds to a result what the trainer reports about a batch that it can share.
+func recordBatch(r *Result, b remote.Batch) {
 	layout := protocol.Layout{MicroBatches: b.MicroBatches, Rows: b.Rows, Splits: b.Splits}
-	if !layout.Valid() {
-		return
+	if b.Sums && layout.Valid() {
+		r.Course.Layout = layout
+		r.Step = float64(min(b.Position, r.Course.Total))
+		r.Missed = b.Missed
 	}
-	c.Layout = layout
-	c.Whole = b.Whole
-	c.Work = protocol.Second.Times(min(max(b.Work, 0), math.MaxInt32))
-	c.Momentum = min(max(b.Momentum, 0), 1)
 }

@@ -208,7 +208,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 	r, place := Result{Trained: consensus.Trained{Block: job.Block}}, p.placeOf(job)
 	var before []float32 // job.Sample
 	began := time.Now()
-	for w.continues(job, r.Steps) && !r.Last {
+	for w.continues(job, r.Steps) && !r.isOver() {
 		if o, ok := p.prepare(w, job.Block); !ok {
 			return Result{Trained: consensus.Trained{Block: job.Block}, Lost: o.Lost, Exit: o.Exit}
 		}

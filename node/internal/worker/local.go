@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/summing"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/sums"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/pace"
 	"github.com/starling-ml/starling/vec"
@@ -17,6 +18,9 @@ import (
 type Local struct {
 	clock   *pace.Clock // nil if steps run at full speed
 	initial []byte      // the trainer's state before the first step
+
+	sums    *sums.Conversation // nil unless the peer may share batches
+	replica summing.Replica
 
 	mu      sync.Mutex // held during a step
 	trainer train.Trainer
@@ -31,8 +35,9 @@ func NewLocal(trainer train.Trainer, clock *pace.Clock) (*Local, error) {
 	return &Local{clock: clock, initial: initial, trainer: trainer}, nil
 }
 
-// runBlock trains one block. Paced steps follow absolute deadlines, so that oversleeping shortens the next sleep.
-func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
+// runSteps trains a block on whole batches. Paced steps follow absolute deadlines, so that oversleeping shortens the
+// next sleep.
+func (l *Local) runSteps(w *Worker, job consensus.Train) Result {
 	r := Result{Trained: consensus.Trained{Block: job.Block, Params: vec.Clone(job.Params)}}
 	l.share(job.Share)
 	due := time.Now()
@@ -50,7 +55,7 @@ func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
 		r.Loss = loss
 		r.Steps++
 		if l.clock != nil {
-			step := time.Duration(float64(l.clock.Next()) * job.Division.For(r.Course).Fraction())
+			step := l.clock.Next()
 			if job.Share.Batch > 0 {
 				step = time.Duration(float64(step) * job.Share.Batch)
 			}
@@ -80,12 +85,6 @@ func (l *Local) step(r *Result, job consensus.Train) (float32, error) {
 	defer l.mu.Unlock()
 	if f, ok := l.trainer.(train.Follower); ok && job.Clock.Gain > 0 {
 		r.Course = consensus.Course{Follows: true, Rate: f.Follow(job.Clock.At(r.Steps), job.Clock.Gain)}
-	}
-	if a, ok := l.trainer.(train.Accumulator); ok && r.Course.Follows {
-		r.Course.Layout = protocol.LayoutOf(a.Batch())
-		if d := job.Division.For(r.Course); d.Shared() {
-			a.Take(d.First, d.Count, d.Of)
-		}
 	}
 	return l.trainer.Step(r.Params)
 }

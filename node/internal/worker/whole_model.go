@@ -97,7 +97,7 @@ func (e *wholeModel) runBlock(w *Worker, job consensus.Train) Result {
 func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	t, place := e.trainer, e.placeOf(job)
 	e.latest = nil // until the block is done
-	for w.continues(job, r.Steps) && !r.Last {
+	for w.continues(job, r.Steps) && !r.isOver() {
 		before := r.Steps
 		err := e.step(w, place, r)
 		if r.Steps > 0 && t.Left() { // keep the steps done so far

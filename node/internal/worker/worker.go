@@ -81,9 +81,13 @@ type Result struct {
 	LossNotFinite  bool   // see remote.Step
 	reportedLoss   bool
 
-	Hold string // why a script limits the gain, or takes all its steps
-	Seen uint64 // see remote.Epoch
+	Hold   string // why a script limits the gain, or takes all its steps
+	Missed uint64 // see remote.Batch
+	Seen   uint64 // see remote.Epoch
 }
+
+// isOver reports whether a script's block must end. After a shared step, only the machine knows the next position.
+func (r Result) isOver() bool { return r.Last || r.Step > 0 }
 
 // Took returns the duration of the block, including pacing.
 func (r Result) Took() time.Duration { return max(r.Busy, r.Scheduled+r.Late) }

@@ -1,0 +1,124 @@
+// Package sums drives the summing.Machine of an agent. A [Hub] connects it to the neighbours (link.go) and to a trainer
+// (conversation.go, script.go). It runs outside the node's event loop, so that a checkpoint delays no other peer.
+package sums
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/summing"
+)
+
+// Dial opens a stream to a neighbour's Hub.Serve.
+type Dial func(context.Context, protocol.Peer) (io.ReadWriteCloser, error)
+
+// Hub is safe for concurrent use.
+type Hub struct {
+	self   protocol.Peer
+	dial   Dial
+	origin time.Time
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+
+	mu       sync.Mutex
+	machine  *summing.Machine
+	timer    *time.Timer
+	peers    []protocol.Peer // in the view
+	links    map[protocol.Peer]*link
+	dialling map[protocol.Peer]bool
+	trainer  *Conversation // or nil
+}
+
+// New returns a hub without neighbours.
+func New(c summing.Config, dial Dial) *Hub {
+	h := &Hub{
+		self: c.Self, dial: dial, origin: time.Now(), machine: summing.New(c),
+		links: map[protocol.Peer]*link{}, dialling: map[protocol.Peer]bool{},
+	}
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	return h
+}
+
+// SetView passes on a view, and links the hub to its peers. Of two peers, the lower name dials.
+func (h *Hub) SetView(v summing.View) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.peers = v.Peers
+	h.step(v)
+	for _, peer := range v.Peers {
+		if h.self < peer && !h.dialling[peer] {
+			h.dialling[peer] = true
+			go h.keepLinked(peer)
+		}
+	}
+}
+
+// redialAfter spaces the streams to one peer, which limits the rate of handshakes.
+const redialAfter = time.Second
+
+func (h *Hub) keepLinked(peer protocol.Peer) {
+	for h.stillDials(peer) {
+		next := time.After(redialAfter)
+		if stream, err := h.dial(h.ctx, peer); err == nil {
+			h.Serve(peer, stream)
+		}
+		select {
+		case <-next:
+		case <-h.ctx.Done():
+		}
+	}
+}
+
+func (h *Hub) stillDials(peer protocol.Peer) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.ctx.Err() != nil || !slices.Contains(h.peers, peer) {
+		delete(h.dialling, peer)
+	}
+	return h.dialling[peer]
+}
+
+// LastStep returns the results of summing.Machine.Division and WholeStep.
+func (h *Hub) LastStep() (protocol.Division, protocol.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.machine.Division(), h.machine.WholeStep()
+}
+
+// Close ends all links, and any wait of the trainer. h may be nil.
+func (h *Hub) Close() {
+	if h != nil {
+		h.cancel()
+		h.SetView(summing.View{})
+	}
+}
+
+// step passes an event to the machine, and carries out its effects without blocking. The caller holds mu.
+func (h *Hub) step(ev summing.Event) {
+	now := protocol.Time(time.Since(h.origin))
+	for _, effect := range h.machine.Step(now, ev) {
+		switch e := effect.(type) {
+		case summing.Send:
+			h.links[e.To].send(e.Message)
+		case summing.Disconnect:
+			h.links[e.Peer].cancel()
+			delete(h.links, e.Peer)
+		case summing.Instruction:
+			h.trainer.instructions <- e
+		}
+	}
+	if h.timer != nil {
+		h.timer.Stop()
+	}
+	if at := h.machine.Wake(); at != protocol.Never {
+		h.timer = time.AfterFunc(time.Duration(at.Sub(now)), func() {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.step(summing.Wake{})
+		})
+	}
+}

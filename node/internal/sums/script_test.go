@@ -1,0 +1,37 @@
+package sums
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/starling-ml/starling/internal/summing"
+)
+
+func TestAScriptsMessageOutsideTheLimitsEndsItsConnection(t *testing.T) {
+	message := func(body string, blob uint64) string {
+		head, _ := binary.Append(nil, binary.LittleEndian, lengths{Body: uint32(len(body)), Blob: blob})
+		return string(head) + body
+	}
+	begin := message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2}}`, 0)
+	submit := message(`{"kind": "submit"}`, 4) + "1234"
+	for input, want := range map[string]error{
+		begin + submit + submit + begin + begin: io.EOF,
+		submit:                                  ErrRequest,
+		begin + message(`{"kind": "give"}`, 1<<40):                                           ErrRequest,
+		message(`{"kind": "begin", "offer": {"size": 1}}`, 0):                                ErrRequest,
+		message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2, "rows": 3}}`, 0): ErrRequest,
+		message(`[]`, 0): ErrRequest,
+		message(strings.Repeat(" ", maxBody+1), 0): ErrRequest,
+	} {
+		h := New(summing.Config{Self: "a"}, nil)
+		h.SetView(summing.View{Training: true})
+		if err := h.ServeScript(bytes.NewBufferString(input), io.Discard); !errors.Is(err, want) {
+			t.Errorf("%.100q: got %v, want %v", input, err, want)
+		}
+		h.Close()
+	}
+}

@@ -1,0 +1,94 @@
+package node
+
+// This file connects package sums to the mesh, the trainer and the lifecycle.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/internal/notice"
+	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/node/internal/sums"
+	"github.com/starling-ml/starling/node/internal/worker"
+)
+
+// sumsSetting is among the advisory settings of a peer that sums gradients.
+const sumsSetting = "sums=1"
+
+// sharing is zero unless the settings allow shared batches.
+type sharing struct {
+	hub         *sums.Hub
+	sumsView    summing.View            // the last that the hub has got
+	withoutSums map[consensus.Peer]bool // linked neighbours that lack sumsSetting
+}
+
+func (n *Node) openSums() {
+	batches := n.config.Train.Batches
+	if !n.clocked() || !batches.MayShare() || !floats.LittleEndian() {
+		return
+	}
+	dial := func(ctx context.Context, to consensus.Peer) (io.ReadWriteCloser, error) {
+		return n.mesh.OpenSums(ctx, to)
+	}
+	n.hub = sums.New(summing.Config{Self: n.ID(), Forced: batches == consensus.SharedBatches}, dial)
+	n.withoutSums = map[consensus.Peer]bool{}
+}
+
+// scriptSums returns remote.Config.Sums.
+func (n *Node) scriptSums() func(io.Reader, io.Writer) {
+	if n.hub == nil {
+		return nil
+	}
+	return func(in io.Reader, out io.Writer) {
+		if err := n.hub.ServeScript(in, out); errors.Is(err, sums.ErrRequest) {
+			notice.Warning.Sayf(n.options.Say, "trainer", "%v; this peer now takes whole batches", err)
+		}
+	}
+}
+
+func (l *loop) noteSums(e gossip.Up) {
+	if l.hub != nil && !slices.Contains(strings.Fields(e.Settings), sumsSetting) {
+		l.withoutSums[e.Peer] = true
+	}
+}
+
+// updateSums runs after each step of the machine.
+func (l *loop) updateSums() {
+	if l.hub == nil {
+		return
+	}
+	view := summing.View(l.machine.Sharing(nil))
+	linked := len(view.Peers)
+	view.Peers = slices.DeleteFunc(view.Peers, func(peer consensus.Peer) bool { return l.withoutSums[peer] })
+	if len(view.Peers) < linked {
+		view.Obstacle = "a neighbour does not sum gradients; check its train.batches, and upgrade it if it has release 0.4.0"
+	}
+	if l.adversary.Load() != nil {
+		view.Obstacle = cmp.Or(view.Obstacle, summing.UnderAttack)
+	}
+	if !view.Equal(l.sumsView) {
+		l.sumsView = view
+		l.hub.SetView(view)
+	}
+}
+
+// describeSharing adds what the hub knows to the result of a block, and reports it.
+func (l *loop) describeSharing(r *worker.Result) {
+	if l.hub == nil || !r.Course.Layout.Divisible() {
+		l.report.Division(protocol.Division{})
+		return
+	}
+	division, whole := l.hub.LastStep()
+	if division.Shared() {
+		r.Course.Work = whole
+	}
+	l.report.Division(division)
+}
