@@ -50,7 +50,7 @@ func completeFlag(cmd *cobra.Command, flag string, words []string) {
 var reserved = []string{
 	"STARLING_SOCKET", "STARLING_BOARD", node.RunKeyVariable, startVariable, joinVariable,
 	host.SlowVariable, host.AttachVariable, host.CopyVariable,
-	host.RecordsVariable, sequence.Variable,
+	host.RecordsVariable, host.SeedVariable, sequence.Variable,
 }
 
 // read reads the configuration files.

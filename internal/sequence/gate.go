@@ -64,11 +64,13 @@ type request struct {
 	PID       int      `json:"pid"`
 	Arguments []string `json:"arguments"`
 	Variables []string `json:"variables"` // NAME=VALUE
+	Starts    bool     `json:"starts"`    // the process does not attach yet, and asks only for reply.Passed
 }
 
 type reply struct {
-	Skip  bool   `json:"skip"`
-	Error string `json:"error"`
+	Skip   bool   `json:"skip"`
+	Error  string `json:"error"`
+	Passed int    `json:"passed"` // the trainings of the command before this process, on which its seed depends
 }
 
 // Open starts to listen. The caller must call Close.
@@ -118,7 +120,19 @@ var (
 	errEnded = errors.New("the run has ended before this training of the command")
 )
 
+func (g *Gate) countPassed() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.last.PID != 0 && g.script.Completed() {
+		return g.passed + 1
+	}
+	return g.passed
+}
+
 func (g *Gate) answer(r request) reply {
+	if r.Starts {
+		return reply{Passed: g.countPassed()}
+	}
 	v, err := g.decide(r)
 	switch {
 	case err != nil:

@@ -64,9 +64,8 @@ func (r *Run) config(p Peer) string {
 	return "# starling run writes this file at each start.\n" + string(text) + "\n"
 }
 
-// maxFull is the most peers with which a run begins on the full graph. Peers share batches only if all are neighbours,
-// and up to this number the default graph lacks at most two edges at each.
-const maxFull = 8
+// maxFull is the most peers with which a run begins on the full graph. Peers share batches only if all are neighbours.
+const maxFull = 16
 
 // minPeers returns the number of peers that the user's train.min_peers awaits, or 0 if the user has set none.
 func (r *Run) minPeers() (n int) {

@@ -3,6 +3,7 @@ package launcher
 import (
 	"crypto/rand"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -72,6 +73,7 @@ func (l *Launcher) newRun(settings Settings) *Run {
 		V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key),
 		Settings: settings, Stage: Connecting, Began: time.Now(),
 		Compress: true, Shares: true, CopiesIgnored: true, FullGraph: len(settings.Peers) <= maxFull,
+		Seed: crc32.ChecksumIEEE([]byte(rand.Text())) | 1,
 	}
 }
 
@@ -104,6 +106,7 @@ func (r *Run) resume(last *Run) {
 	r.Compress = last.Compress
 	r.Shares = last.Shares
 	r.FullGraph = last.FullGraph
+	r.Seed = last.Seed
 	r.CopiesIgnored = last.CopiesIgnored
 	r.Written = last.Written
 	r.WrittenStep = last.WrittenStep

@@ -80,6 +80,7 @@ type Run struct {
 	FullGraph     bool   `json:"full_graph,omitempty"`     // topology.graph, which stays as the run began
 	CopiesIgnored bool   `json:"copies_ignored,omitempty"` // the peers on this machine get the ignored files too
 	Compress      bool   `json:"compress,omitempty"`       // train.compress, which stays as the run began
+	Seed          uint32 `json:"seed,omitempty"`           // see host.Script
 	Shares        bool   `json:"shares,omitempty"`         // it began with train.batches: auto
 	Loopback      bool   `json:"loopback,omitempty"`       // all peers are on the launcher's machine
 	Stopped       bool   `json:"stopped,omitempty"`        // the user has stopped it, so no peer may return
@@ -217,7 +218,8 @@ func (r *Run) upgrade(text []byte) error {
 		r.Stage = Done
 	}
 	const minSparse = 6 // the default graph of fewer peers has all edges
-	r.FullGraph = r.Shares && len(r.Peers) >= minSparse && len(r.Peers) <= maxFull
+	const maxFullThen = 8
+	r.FullGraph = r.Shares && len(r.Peers) >= minSparse && len(r.Peers) <= maxFullThen
 	return err
 }
 

@@ -20,6 +20,7 @@ type Script struct {
 	GPU     string   `json:"gpu,omitempty"`     // the only one that it sees
 	TryGPU  bool     `json:"try_gpu,omitempty"` // the check tries a GPU with PyTorch
 	Attach  bool     `json:"attach,omitempty"`  // trainers attach by themselves
+	Seed    uint32   `json:"seed,omitempty"`    // for what the script would choose at random
 }
 
 // environment returns the inherited variables, followed by those for the script.
@@ -44,6 +45,11 @@ func (s *server) environment(script Script) (environ.List, error) {
 	if script.Attach {
 		env.InstallStartup()
 		env.Set(AttachVariable, strings.Join(script.Command, " "))
+	}
+	for _, name := range []string{SeedVariable, "PYTHONHASHSEED"} {
+		if script.Seed != 0 && !env.Has(name) {
+			env.Set(name, fmt.Sprint(script.Seed))
+		}
 	}
 	if s.place.Folder == "" {
 		env.Set(CopyVariable, s.workDir())
@@ -76,6 +82,8 @@ func (s *server) gpus(ctx context.Context, script Script) ([]environ.GPU, error)
 const (
 	// AttachVariable makes trainers attach. It holds the command, whose files the Python package searches for edits.
 	AttachVariable = "STARLING_ATTACH"
+	// SeedVariable makes the Python package seed the global generators before the script runs.
+	SeedVariable = "STARLING_SEED"
 	// CopyVariable names a folder to which no other peer writes.
 	CopyVariable = "STARLING_COPY"
 	// RecordsVariable names the folder of writesFile and foldersFile.
