@@ -14,6 +14,7 @@ LIBRARIES=(
   'accelerate==1.16.*' 'datasets==5.2.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.20.*'
   'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest pytest-xdist tensorboard uv
   'opacus==1.6.*' 'ipykernel==7.4.*' 'jupyter_client==8.10.*' 'schedulefree==1.4.*'
+  'lion-pytorch==0.2.*' 'prodigyopt==1.1.*'
   'wandb==0.32.*' 'mlflow-skinny==3.19.*'
   'jax==0.12.*; python_version >= "3.12"' 'jax; python_version < "3.12"'
 )

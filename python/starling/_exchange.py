@@ -2,20 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 
 class Exchange:
     """The script's part in combining a step with those of other peers. The methods are in the order of a step.
 
     These defaults do nothing. They serve a script without an agent, and a model of which only the arrays are known.
     """
-
-    def after_backward(self) -> None:
-        """A trainer has the gradients of this peer's portion of the batch, and has not clipped them."""
-
-    def before_optimizer(self, optimizer: Any) -> None:
-        """An optimizer is about to step in a loop that follows the clock. It still has the script's settings."""
 
     def prepare_turn(self, steps: int, optimized: bool) -> None:
         """Make the model ready to be read, or raise Refused. optimized says that an optimizer has taken the steps."""

@@ -19,6 +19,7 @@ from ._frameworks.huggingface.clock import TrainerClock, can_follow
 from ._frameworks.huggingface.rows import are_independent
 from ._hooks import trainer as trainer_hooks
 from ._loops import sharing
+from ._summing.sharing import decline
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -141,7 +142,7 @@ class MeshCallback(TrainerCallback):
             layout = layout._replace(splits=are_independent(trainer) if self._rows is None else self._rows)
         if why := obstacle(trainer, loader, self.mesh):
             if layout.micro_batches > 1 or self._rows:
-                sharing.decline(self.mesh, why)
+                decline(self.mesh, why)
         elif layout.micro_batches > 1 or layout.splits:
             self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, layout, resumed)
 

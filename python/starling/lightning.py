@@ -16,7 +16,8 @@ from ._frameworks.lightning.batches import LightningBatches, obstacle
 from ._frameworks.lightning.clock import LightningClock, can_follow
 from ._hooks import fit_loop
 from ._hooks.trainer import Overrides
-from ._loops import sharing
+from ._session.generators import global_states
+from ._summing.sharing import SEVERAL_GRADIENTS, decline
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -61,6 +62,7 @@ class MeshCallback(_Callback):
         self._rows = share_rows
         self._options: dict[str, Any] = {"policies": policies, "facts": facts, "samples": samples}
         self._options.update(parameters=parameters, socket=socket)
+        self._generators: list[Any] | None = None  # before Lightning began its first pass
         self._losses: list[Any] = []
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None
@@ -71,6 +73,9 @@ class MeshCallback(_Callback):
         """Leave out the connection when a script copies or pickles its Trainer."""
         kept = {name: value for name, value in vars(self).items() if name not in ("mesh", "_overflows")}
         return kept | {"_clock": None, "_batches": None, "_overrides": []}
+
+    def on_fit_start(self, trainer: Any, module: Any) -> None:
+        self._generators = global_states()
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         self.mesh = callbacks.join(module, trainer.optimizers, trainer.global_step > 0, self._options)
@@ -89,6 +94,8 @@ class MeshCallback(_Callback):
                 changed = True
             elif not changed and not others and not hasattr(loader, "state_dict"):
                 changed = self._clock.continue_passes(loader)
+        elif trainer.accumulate_grad_batches > 1 and "line_search_fn" in trainer.optimizers[0].param_groups[0]:
+            decline(self.mesh, SEVERAL_GRADIENTS)
         if changed and self.mesh.peer and not restored:
             fit_loop.restart_epoch(trainer)
         if self.mesh.stopped or callbacks.has_finished(self.mesh):
@@ -102,11 +109,11 @@ class MeshCallback(_Callback):
         self.steps = int(trainer.global_step)  # the clock may have moved it
 
     def on_after_backward(self, trainer: Any, module: Any) -> None:
-        if self._batches and (batch := self.mesh.session.clock.batch):
-            batch.end_work()
+        if self._batches:
+            self._batches.after_backward()
 
     def on_before_optimizer_step(self, trainer: Any, module: Any, optimizer: Any) -> None:
-        self.mesh.session.exchange.after_backward()
+        self.on_after_backward(trainer, module)  # the last training_step may have returned no loss
         if self._clock:
             self._clock.before_step(optimizer)
         self._has_gradients |= any(p.grad is not None for group in optimizer.param_groups for p in group["params"])
@@ -176,9 +183,9 @@ class MeshCallback(_Callback):
             return False
         loaders = list(_loaders(trainer))
         if why := obstacle(trainer, loaders, self.mesh):
-            sharing.decline(self.mesh, why)
+            decline(self.mesh, why)
             return False
-        self._batches = LightningBatches(self.mesh, trainer, loaders[0], self._rows)
+        self._batches = LightningBatches(self.mesh, trainer, loaders[0], self._rows, self._generators)
         return True
 
     def _release(self) -> None:

@@ -33,7 +33,7 @@ class Link:
         self._in = connection.makefile("rb")
 
     @classmethod
-    def connect(cls, path: str, silence: float) -> Link:
+    def connect(cls, path: str, silence: float | None) -> Link:
         """Reach the agent at path; after silence seconds without a word it counts as gone."""
         if not hasattr(socket, "AF_UNIX"):
             raise Refused("system", "Python has no unix sockets here: on Windows, run agent and script in WSL")
@@ -61,15 +61,7 @@ class Link:
 
         If restore is given, it receives the blob of a restore message instead, whatever its size.
         """
-        length, size = _LENGTHS.unpack(self._take(_LENGTHS.size))
-        if length > MAX_BODY:
-            raise Refused("message", f"a message of {length} bytes: body too long")
-        try:
-            body = json.loads(self._take(length))
-        except ValueError as error:
-            raise Refused("message", f"a message that does not parse: {error}") from error
-        if not isinstance(body, dict):
-            raise Refused("message", f"a message that does not parse: {body!r} is no object")
+        body, size = self.read_head()
         if restore is not None and body.get("kind") == "restore":
             stream = Stream(size, (self._take(min(CHUNK, size - at)) for at in range(0, size, CHUNK)))
             restore(stream)
@@ -81,6 +73,24 @@ class Link:
         if body.get("kind") == "error":
             raise Refused(str(body.get("code")), str(body.get("text")))
         return body, blob
+
+    def read_head(self) -> tuple[dict[str, Any], int]:
+        """Return the next message and the size of its blob, which the caller must read."""
+        length, size = _LENGTHS.unpack(self._take(_LENGTHS.size))
+        if length > MAX_BODY:
+            raise Refused("message", f"a message of {length} bytes: body too long")
+        try:
+            body = json.loads(self._take(length))
+        except ValueError as error:
+            raise Refused("message", f"a message that does not parse: {error}") from error
+        if not isinstance(body, dict):
+            raise Refused("message", f"a message that does not parse: {body!r} is no object")
+        return body, size
+
+    def read_into(self, buffer: Any) -> None:
+        """Fill a buffer of bytes from a blob."""
+        if self._in.readinto(buffer) < len(buffer):
+            raise ConnectionResetError("the agent is gone: a message is cut short")
 
     def hung_up(self) -> bool:
         """Report whether either side has closed the connection."""

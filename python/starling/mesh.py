@@ -14,7 +14,6 @@ from typing import Any, ClassVar, NamedTuple, cast
 
 from ._agent import gate
 from ._clock.resuming import StepCount
-from ._clock.slowdown import Slowdown
 from ._hooks.bytecode import caller_checks
 from ._session import own_agent
 from ._session.connection import Connection
@@ -83,7 +82,6 @@ class Mesh:
         self.session: Session = Session(self, model, socket, self._agent_can_stop, self._publish)
         self.connection = Connection(self.session, parameters or model.parameters)
         self._looked = 0.0
-        self._slowdown = Slowdown()
         self._previous = Mesh.current
         self._deadline = math.inf
         if Mesh.current is not None:
@@ -151,7 +149,8 @@ class Mesh:
             return self._step_after_stop()
         if self.active and self.session.late.is_capturing():
             raise Refused("model", CAPTURED)
-        self._slowdown.end_step()
+        self.session.slowdown.end_step()
+        steps = max(steps, int(self.session.divided))  # the other peers count it, whatever the optimizer has done here
         try:
             fields = self.session.before_turn(steps)
         except Refused as error:
@@ -182,7 +181,7 @@ class Mesh:
                 self.connection.rest(self.connection.link)
             elif changed and self.ranks == 1:
                 self.session.after_mix()
-            self._slowdown.begin_step()
+            self.session.slowdown.begin_step()
             return changed
         except OSError as error:
             self.connection.take_unreported()
@@ -215,6 +214,8 @@ class Mesh:
         if closed or self.session.forked:
             return  # the connection of a fork is that of its parent
         self.connection.close_reader()
+        if self.session.sharing is not None:
+            self.session.sharing.close()
         self.session.generators.restore()
         if self.session.fingerprints is not None:
             self.session.fingerprints.batches.close()

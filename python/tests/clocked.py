@@ -2,6 +2,7 @@
 
 from contextlib import contextmanager
 
+import numpy as np
 import starling
 from agent import agent
 
@@ -9,8 +10,9 @@ from agent import agent
 class Run:
     """The state of the fake run, and the step messages that it has received."""
 
-    def __init__(self, advance, start, portions=None):
-        self.portions = portions
+    def __init__(self, advance, start, tasks=None):
+        self.tasks = tasks
+        self.offers = []
         self.peers = 1  # of which the script is the last
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
@@ -18,15 +20,30 @@ class Run:
     def count(self):
         return self.first + len(self.steps)
 
-    def portion(self):
-        portion = self.portions and self.portions(self.clock)
-        data = {"data": {"shards": [self.peers - 1], "of": self.peers}} if self.peers > 1 else {}
-        return {"portion": portion, **data} if portion else data
+    def data(self):
+        return {"data": {"shards": [self.peers - 1], "of": self.peers}} if self.peers > 1 else {}
+
+    def instruct(self, kind, blob, vector, **fields):
+        """Give this peer the ranges of tasks(step) and then their sum. tasks may also return an action."""
+        if kind == "begin":
+            self.offers.append(fields)
+            self.left, self.sum = self.tasks(fields["step"]), 0
+            if isinstance(self.left, str):
+                return {"action": self.left}
+            if "probe" not in fields:
+                return {"action": "describe"}
+        else:
+            self.sum = self.sum + np.frombuffer(blob, np.float32)
+        if self.left and fields.get("repeats", True):
+            (first, count), *self.left = self.left
+            return {"action": "train", "task": {"first": first, "count": count}}
+        np.frombuffer(vector, np.float32)[:] = self.sum
+        return {"action": "apply", "head": {key: self.offers[-1][key] + 1 for key in ("step", "depth")}}
 
     def talk(self, a):
-        sharing = {"sharing": True} if self.portions else {}
+        sharing = {"sharing": True, "sums": True} if self.tasks else {}
         self.copied = a.welcome(clocked=True, result="", **sharing)["parameters"] == "copied"
-        a.turn(step=self.count(), clock=self.clock, advance=1, gain=1, **self.portion())
+        a.turn(step=self.count(), clock=self.clock, advance=1, gain=1, **self.data())
         while (body := a.link.read()[0])["kind"] != "bye":
             if body["kind"] == "step":
                 self.answer(a, body)
@@ -35,6 +52,7 @@ class Run:
         if body["steps"]:
             self.steps.append(body)
             self.clock += body.get("stride", 1) * (self.advance if self.total else 1)
+            self.clock = body.get("batch", {}).get("position") or self.clock
         self.total = body.get("total", 0)
         gain = self.advance if self.total else 1
         finished = 0 < self.total <= self.clock
@@ -47,17 +65,24 @@ class Run:
             self.clock, self.total = self.total, 0
             a.go("stop", self.count(), why="finished", clock=self.clock, advance=1, gain=1)
         else:
-            a.go("go", self.count(), clock=self.clock, advance=gain, gain=gain, **self.portion())
+            a.go("go", self.count(), clock=self.clock, advance=gain, gain=gain, **self.data())
+
+
+def always(*tasks):
+    """Return the tasks of every step: an action, or ranges of parts."""
+    return lambda step: tasks[0] if isinstance(tasks[0], str) else tasks
 
 
 @contextmanager
-def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, portions=None):
+def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, tasks=None):
     """Yield a Run. The first step of a loop advances by 1, because the agent does not know its total before."""
-    run = Run(advance, start, portions)
+    run = Run(advance, start, tasks)
     monkeypatch.chdir(folder)
     monkeypatch.setattr(starling.Mesh, "current", None)
     with agent(folder, *[run.talk] * attaches) as at, monkeypatch.context() as patch:
         patch.setenv("STARLING_SOCKET", at)
+        if tasks:
+            patch.setattr("starling._summing.channel.Channel.ask", run.instruct)
         try:
             yield run
         finally:

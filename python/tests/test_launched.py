@@ -1,7 +1,9 @@
 """Plain loops under starling run."""
 
+import shutil
+
 import pytest
-from launched import launch, results
+from launched import HERE, launch, results
 
 pytestmark = pytest.mark.slow
 
@@ -56,3 +58,13 @@ def test_the_speaker_ends_each_loop_with_its_weights(tmp_path, recipe):
     assert first["epochs"] == [1, 2, 1, 2]
     assert first["bias"] == second["bias"] == 2
     assert first["body"] == second["body"]
+
+
+def test_peers_choose_alike_before_each_training(tmp_path):
+    shutil.copy(HERE / "scripts/unchanged/chooses.py", tmp_path)
+    twice = "import subprocess, sys\nfor _ in 1, 2: subprocess.check_call([sys.executable, 'chooses.py'])"
+    (tmp_path / "twice.py").write_text(twice)
+    launch(tmp_path, "twice.py")
+    a, b = results(tmp_path)
+    assert a[0]["before"] == b[0]["before"] != a[1]["before"] == b[1]["before"]
+    assert a[0]["during"] != b[0]["during"]

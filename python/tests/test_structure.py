@@ -28,6 +28,7 @@ ORDER = [
     "mesh",
     "sampler",
     "_data",
+    "_summing",
     "_loops",
     "_distributed",
     "group",

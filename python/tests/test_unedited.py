@@ -31,10 +31,9 @@ def test_every_epoch_has_a_batch_and_the_rate_of_the_run(tmp_path, monkeypatch, 
     assert epochs == set(range(8)) and run.clock == 80
 
 
-@pytest.mark.parametrize(("shares_from", "rows"), [(4, 4 * 2 + 16), (99, 20 * 2)])
-def test_a_counting_loop_waits_while_whole_batches_are_timed(tmp_path, monkeypatch, shares_from, rows):
-    half = {"first": 0, "count": 1, "of": 2, "noise": 1, "rows": True}
-    with clocked(tmp_path, monkeypatch, portions=lambda step: half if step >= shares_from else None) as run:
+@pytest.mark.parametrize(("tasks", "rows"), [([(0, 1)], 2 + 19), ("whole", 20 * 2)])
+def test_a_counting_loop_takes_all_steps(tmp_path, monkeypatch, tasks, rows):
+    with clocked(tmp_path, monkeypatch, tasks=lambda step: tasks) as run:
         run.peers = 2
         model, optimizer, loader = join()
         sizes = []

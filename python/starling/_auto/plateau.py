@@ -56,14 +56,15 @@ class Plateaus:
         if after == before or key is None or mesh is None or not mesh.session.decision.applies:
             return
         if mesh.session.decision.defers():
-            self._write(scheduler, before)
+            if not mesh.session.shares:  # or else it has the speaker's model, and must decide alike in the same step
+                self._write(scheduler, before)
         elif board.speaks():
             self._applied[key] = after
             board.post(key, after, version=int(mesh.session.clock.reading.position))
 
     def _follow(self, mesh: Mesh) -> None:
         for scheduler, key in list(self._keys.items()):
-            rates = board.read(key) if mesh.session.decision.applies else None
+            rates = board.read(key) if mesh.session.decision.applies and not mesh.session.shares else None
             if _are_rates(rates) and rates != self._applied.get(key):
                 self._applied[key] = rates
                 self._write(scheduler, [float(rate) for rate in rates])

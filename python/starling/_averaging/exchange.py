@@ -10,7 +10,6 @@ from .._exchange import Exchange
 from ..model import Model
 from .copies import Copies
 from .lasting import Lasting
-from .moments import SecondMoments
 from .moving import MovingAverages
 
 
@@ -20,18 +19,9 @@ class Averaging(Exchange):
     def __init__(self, model: Model, module: Any, copies: Copies, clock: Clock, late: Late) -> None:
         self._copies = copies
         self._clock = clock
-        self._moments = SecondMoments()
         self._averages = MovingAverages(module)
         self._lasting = Lasting(model.averaged_parameters(), late)
         self._stepped_from: float | None = None  # the clock before the step whose turn is under way
-
-    def after_backward(self) -> None:
-        if self._clock.batch:
-            self._clock.batch.scale_gradients()
-
-    def before_optimizer(self, optimizer: Any) -> None:
-        if self._clock.batch:
-            self._moments.before_step(optimizer, self._clock.batch, self._clock.reading.gain)
 
     def prepare_turn(self, steps: int, optimized: bool) -> None:
         self._prepare_parameters()
@@ -44,7 +34,6 @@ class Averaging(Exchange):
             self._stepped_from = self._clock.progress
 
     def after_turn(self) -> None:
-        self._moments.after_turn(self._clock.reading.position, self._clock.portion)
         start, self._stepped_from = self._stepped_from, None
         if start is not None:
             skipped = (self._clock.progress - start) / self._clock.stride - 1

@@ -8,8 +8,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple
 
 from .limits import Limit
-from .portions import Batch, Portion
-from .rates import Rates, momentum_of
+from .rates import Rates
 from .units import Shape, Unit
 
 log = logging.getLogger("starling")
@@ -25,6 +24,7 @@ class Reading(NamedTuple):
     gain: float = 1.0  # factor on the learning rate of the next step
     finished: bool = False  # the clock has reached the total, and the model is final
     sharing: bool = False  # the run's settings let its peers share batches
+    sums: bool = False  # the agent sums their gradients
 
 
 class Clock:
@@ -43,12 +43,10 @@ class Clock:
         self.stride = 1  # iterations of that loop in the current optimizer step; 0 if an earlier step has covered them
         self.rate: float | None = None  # the script's learning rate in the current step
         self.skipped = False  # the run had passed the end of a loop before that began
-        self.portion: Portion | None = None  # of the next batch; None if each peer takes its own batches
-        self.batch: Batch | None = None  # of the current step, if the loop can divide it
-        self._momentum = 0.0  # of the optimizer in the current step
         self.missing: Mapping[str, Any] = {}  # the parts of the training set that no peer has trained
         self.takes_all = False  # the loop takes all its steps, at its own pace
         self._limit: Limit | None = None  # the lowest of the current step
+        self.allows_gain = True  # that of the last step was above 1
         self._total = 0
         self.rows = 0  # in an iteration of the loop, if known
         self.unit = Unit()
@@ -68,11 +66,6 @@ class Clock:
     def skips(self) -> bool:
         """Whether a loop skips the steps that the clock does."""
         return self.length > 0 and not self.takes_all
-
-    @property
-    def noise(self) -> float:
-        """The factor by which the loop has divided the gradient of the current step."""
-        return self.batch.noise if self.batch else 1.0
 
     @property
     def step(self) -> int:
@@ -122,7 +115,6 @@ class Clock:
         self.origin += round((self.step if early else self.length) * self.unit.scale)
         self.unit = Unit()
         self.length, self.stride = 0, 1
-        self.batch = None
         self.reading = self.reading._replace(gain=1.0, finished=False)
 
     def end_own_loop(self, length: int, taken: int) -> None:
@@ -135,14 +127,6 @@ class Clock:
 
     # The current step.
 
-    def offer_batch(self, batch: Batch) -> None:
-        """Begin a step whose batch the peers may divide."""
-        self.batch = batch
-
-    def withdraw_batch(self) -> None:
-        """Tell the agent of no batch in this step, because the loop cannot divide it."""
-        self.batch = None
-
     def record_rate(self, rate: float | None) -> None:
         """Record the script's learning rate, without the gain."""
         self.rate = rate
@@ -150,7 +134,6 @@ class Clock:
     def record_optimizer(self, optimizer: Any) -> None:
         """Record the settings of a PyTorch optimizer that is about to step. Of several, the largest rate counts."""
         self.rate = max(self.rate or 0.0, self.rates.largest([optimizer]) or 0.0)
-        self._momentum = momentum_of(optimizer)
 
     def limit(self, limit: Limit | None) -> None:
         """Bound the gain of the next step."""
@@ -172,7 +155,7 @@ class Clock:
 
     def attach(self, welcome: Mapping[str, Any]) -> None:
         """Take the run's settings from the agent's first message."""
-        self.reading = self.reading._replace(clocked=bool(welcome.get("clocked")), sharing="sharing" in welcome)
+        self.reading = self.reading._replace(**{key: bool(welcome.get(key)) for key in ("clocked", "sharing", "sums")})
 
     def adopt(self, reading: Reading) -> None:
         """Take the reading of rank 0, at another rank of a process group."""
@@ -189,13 +172,10 @@ class Clock:
             position = max(self.reading.position, answer.get("clock", 0.0))
             self.reading = self.reading._replace(position=position, gain=gain, finished=finished)
             self.missing = answer.get("missing", {})
-            if not finished:
-                self.portion = Portion.read(answer["portion"]) if "portion" in answer and not self.unit.run else None
 
     def detach(self) -> None:
         """Train as the script is written, because the agent is gone."""
         self.reading = self.reading._replace(gain=1.0)
-        self.portion = self.portion and Portion()
 
     def count(self, steps: int) -> int:
         """Count optimizer steps of this peer, and return how many of the run's steps they complete."""
@@ -204,7 +184,6 @@ class Clock:
     def report(self, steps: int) -> dict[str, Any]:
         """Return the clock's fields of a step message, and forget what was recorded of that step."""
         rate, self.rate = self.rate, None
-        batch, self.batch = self.batch, None
         limit, self._limit = self._limit, None
         if steps and not self.length:
             self._total = 0
@@ -214,10 +193,10 @@ class Clock:
         stride = self.unit.run.stride if self.unit.run else self.stride
         if steps and stride > 1:
             fields["stride"] = stride
+        if steps:
+            self.allows_gain = limit is None or limit.gain > 1
         if steps and limit:
             fields["limit"] = limit._asdict()
-        if steps and batch and not self.unit.run:
-            fields["batch"] = {**batch.fields(), "momentum": self._momentum}
         if steps and rate is not None and math.isfinite(rate):
             fields["rate"] = rate
         return fields if self.reading.clocked else {}

@@ -37,14 +37,6 @@ def adjustable(optimizers: Iterable[Any]) -> bool:
     return bool(groups) and all(group.get("lr") is not None and not group.get("relative_step") for group in groups)
 
 
-def momentum_of(optimizer: Any) -> float:
-    """Return the share of the previous update that an optimizer keeps, or 0 if it is unknown."""
-    group = optimizer.param_groups[0]
-    betas = group.get("betas")
-    value = betas[0] if isinstance(betas, (tuple, list)) else group.get("momentum", group.get("beta1"))
-    return value if isinstance(value, float) else 0.0  # reading a tensor would wait for its device
-
-
 class Gain:
     """Multiplies learning rates for one optimizer step. Schedulers, logs and checkpoints see the script's own."""
 
@@ -53,21 +45,18 @@ class Gain:
         self._raised: list[Any] = []
         self._others: list[tuple[dict[str, Any], str, Any, Any]] = []  # group, key, the script's value, the new one
 
-    def apply(self, optimizer: Any, gain: float, noise: float = 1.0) -> None:
-        """Multiply the rates until restore is called. noise has divided the gradient, but not the weight decay."""
+    def apply(self, optimizer: Any, gain: float) -> None:
+        """Multiply the rates until restore is called."""
         self.restore()
-        if gain == noise == 1:
+        if gain == 1:
             return
         groups = optimizer.param_groups
         self._saved = [(group, copy_of(group["lr"])) for group in groups]
         for group, rate in self._saved:  # groups may share one tensor
-            assign(group, "lr", rate * (gain * noise))
+            assign(group, "lr", rate * gain)
         self._raised = [group["lr"] for group in groups]
         for group in groups:
-            if gain != 1:
-                self._shorten_memory(optimizer, group, gain)
-            if noise != 1 and group.get("weight_decay"):
-                self._set(group, "weight_decay", group["weight_decay"] / noise)
+            self._shorten_memory(optimizer, group, gain)
 
     def _set(self, group: dict[str, Any], key: str, value: Any) -> None:
         self._others.append((group, key, group[key], value))

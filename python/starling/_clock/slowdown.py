@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 
 def factor() -> float:
@@ -20,6 +22,13 @@ class Slowdown:
 
     def begin_step(self) -> None:
         self._began = time.perf_counter()
+
+    @contextmanager
+    def waiting(self) -> Iterator[None]:
+        """Leave out a wait for other peers."""
+        self.end_step()
+        yield
+        self.begin_step()
 
     def end_step(self) -> None:
         began, self._began = self._began, None

@@ -118,6 +118,7 @@ class Coverage:
         self._per_step = 0  # of its batches; 0 until it is known
         self._parts: Parts | None = None
         self._key = 0  # of those
+        self._salt = 0  # on that key; see separate
 
     def begin_loader(self, loader: Any) -> None:
         """Note that the script begins to iterate over a loader."""
@@ -141,6 +142,12 @@ class Coverage:
                 this.drawn[this.untrained[-1]] = True
             yield batch
 
+    def separate(self) -> None:
+        """Count only this peer's own samples, because the same index means another one at other peers."""
+        if not self._salt:
+            self._salt = zlib.crc32(self._mesh.peer.encode()) | 1
+            self._key ^= self._salt
+
     def step(self) -> dict[str, Any]:
         """Count a training step, and return the fields for its message."""
         draws, self._draws = self._draws, {}
@@ -157,6 +164,8 @@ class Coverage:
                 clock.limit(whole_passes(clock.length / steps))
             return {}
         self._mark(this, len(this.untrained) - training_set.ahead if this in draws else self._per_step)
+        if self._mesh.session.shares and not this.left and (clock.step + 1) * self._per_step >= training_set.batches:
+            self._mark(this, len(this.untrained))  # the loader has had nothing to read ahead
         seen = math.floor(self._parts.seen * training_set.samples / training_set.units)
         sizes = {
             "samples": training_set.samples,
@@ -188,7 +197,7 @@ class Coverage:
         if previous is not None and not previous.left:
             self._mark(previous, len(previous.untrained))
         training_set = this.training_set
-        key = training_set.key()
+        key = training_set.key() ^ self._salt
         if self._parts is None or key != self._key:
             self._key = key
             self._per_step = 0

@@ -62,7 +62,8 @@ def _shuffle(mesh: Mesh, sampler: Any) -> Change:
     size = len(sampler.data_source)
     if sampler.generator is None:
         mesh.separate_generators()
-    elif sampler.num_samples >= size:  # fewer samples from a fixed seed may be a validation set
+    is_common = sampler.generator is not None or mesh.session.shares  # shared steps have equal global generators
+    if is_common and sampler.num_samples >= size:  # fewer samples from a fixed seed may be a validation set
         return _rotation(mesh, size)
     return None
 

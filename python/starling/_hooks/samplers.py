@@ -16,6 +16,7 @@ SEEDS = Hook(
     "peers with equal seeds may draw equal batches, so use starling.shard",
 )
 COMMON = "_common_order"  # marks a sampler whose order must not differ between peers
+ADDED = "_added_generator"  # marks a sampler that has its generator from reseed
 
 
 def chain(owner: Any) -> Iterator[Any]:
@@ -28,8 +29,8 @@ def chain(owner: Any) -> Iterator[Any]:
             return
 
 
-def share_order(loader: Any, epoch: int, run_seed: int) -> None:
-    """Make a loader read the same order at all peers: the script's for that epoch, if its sampler has a seed."""
+def share_order(loader: Any, epoch: int) -> None:
+    """Undo reseed, and prepare a loader for an epoch. The caller sets the states of its generators."""
     with SEEDS.guard():
         for owner in loader, *chain(loader):
             if hasattr(owner, "set_epoch"):
@@ -39,8 +40,26 @@ def share_order(loader: Any, epoch: int, run_seed: int) -> None:
             fields[COMMON] = True
             if name := _seed_name(fields):
                 fields[name] = fields.get("_script_seed", fields[name])
-            else:
-                _reseed(fields, "", epoch, run_seed, 1)
+            elif fields.pop(ADDED, False):
+                fields["generator"] = None
+
+
+def generators_of(loader: Any) -> dict[Any, int]:
+    """Return the generators that the script has given to a loader and its samplers, each with its first seed."""
+    seeds = {}
+    for owner in loader, *chain(loader):
+        generator, fields = getattr(owner, "generator", None), getattr(owner, "__dict__", {})
+        if isinstance(generator, torch.Generator) and ADDED not in fields and not _seed_name(fields):
+            seeds[generator] = fields.get("_script_seed", generator.initial_seed())
+    return seeds
+
+
+def start_workers(loader: Any) -> None:
+    """Start the persistent workers of a loader, unless they run."""
+    inner = getattr(loader, "base_dataloader", loader)  # accelerate wraps it
+    with SEEDS.guard():
+        if inner._iterator is None:
+            inner._iterator = inner._get_iterator()
 
 
 def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> bool:
@@ -74,4 +93,5 @@ def _reseed(fields: dict[str, Any], peer: str, epoch: int, run_seed: int, ranks:
         fields["generator"].manual_seed(seed + epoch)
     elif name is None and generator is None and ranks == 1:
         fields["generator"] = torch.Generator().manual_seed(seed + epoch)
+        fields[ADDED] = True
     return True

@@ -34,17 +34,27 @@ class Block(NamedTuple):
 
 def calling_loop() -> Block | None:
     """Return the for statement that is asking for its next item, or None if it has no source."""
-    for frame, line in _callers():
-        if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_code.co_name == "__next__":  # a progress bar
-            continue
+    for frame, line in _asking():
         scope: ast.AST = _parse(frame.f_code)
         for node in ast.walk(scope):  # outer nodes come first
             if isinstance(node, ast.FunctionDef) and node.lineno <= line <= (node.end_lineno or 0):
                 scope = node
             if isinstance(node, ast.For) and node.lineno <= line <= (node.iter.end_lineno or 0):
                 return Block(node, scope, frame.f_code.co_filename, {**frame.f_globals, **locals_of(frame)})
-        break
     return None
+
+
+def calling_frame() -> FrameType | None:
+    """Return the frame of that statement."""
+    return next((frame for frame, _ in _asking()), None)
+
+
+def _asking() -> Iterator[tuple[FrameType, int]]:
+    for frame, line in _callers():
+        is_wrapper = frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_code.co_name == "__next__"
+        if not is_wrapper:  # such as a progress bar
+            yield frame, line
+            return
 
 
 class Call(NamedTuple):

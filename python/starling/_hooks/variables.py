@@ -1,7 +1,8 @@
-"""Lists the objects that a script can reach from the variables of the functions on its stack."""
+"""Lists the objects that a script can reach from the variables of the functions on its stack, and sets one."""
 
 from __future__ import annotations
 
+import ctypes
 import inspect
 import re
 import sys
@@ -79,6 +80,14 @@ def locals_of(frame: FrameType) -> dict[str, Any]:
         for name in *code.co_varnames, *code.co_cellvars, *code.co_freevars:
             scope.pop(name, None)
     return found
+
+
+def assign(frame: FrameType, name: str, value: Any) -> None:
+    """Set a variable of a frame that is waiting for this call."""
+    frame.f_locals[name] = value
+    if sys.version_info < (3, 13):
+        ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(frame), 0)
+        locals_of(frame)  # empties the frame's dict again
 
 
 def is_ours(module: Any) -> bool:

@@ -41,13 +41,33 @@ class Update(NamedTuple):
     per_step: bool
 
 
-def find(over_epochs: bool) -> Count | None:
-    """Examine the loop that is asking for its first item."""
+def find(over_epochs: bool, summed: Sequence[str] = ()) -> Count | None:
+    """Examine the loop that is asking for its first item. The peers add up the variables in summed."""
     with source.READ.guard():
         if loop := source.calling_loop():
-            counts = [*_counters(loop, over_epochs), *_means(loop)]
+            counts = [*_counters(loop, over_epochs), *_means(loop, summed)]
             return min(counts, key=lambda count: count.per_step) if counts else None
     return None
+
+
+def epoch_sums() -> list[str]:
+    """Name the variables to which the calling loop only adds, and which the script divides only by a fixed length."""
+    with source.READ.guard():
+        if loop := source.calling_loop():
+            return [name for name in sorted(_assigned(loop)) if _is_epoch_sum(loop, name)]
+    return []
+
+
+def _is_epoch_sum(loop: Block, name: str) -> bool:
+    nodes = list(ast.walk(loop.node))
+    added = [each.target for each in nodes if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add)]
+    uses = [each for each in nodes if isinstance(each, ast.Name) and each.id == name]
+    changing = _assigned(loop) | {
+        ast.unparse(c[0]) for each in nodes if isinstance(each, ast.stmt) and (c := _change(each))
+    }
+    divisors = [divisor for _, dividend, divisor in _divisions(loop.scope) if name in _names(dividend)]
+    are_fixed = all(_called(each) == "len" and not _names(each) & changing for each in divisors)
+    return len(uses) == 1 and uses[0] in added and bool(divisors) and are_fixed
 
 
 def text_of(loop: Block) -> str:
@@ -70,8 +90,9 @@ def _counters(loop: Block, over_epochs: bool) -> Iterator[Count]:
                 yield Count(why, update.per_step)
 
 
-def _means(loop: Block) -> Iterator[Count]:
+def _means(loop: Block, summed: Sequence[str]) -> Iterator[Count]:
     updates = {each.name: each for each in _updates(loop)}
+    updates |= {name: Update(name, ast.Pass(), is_counter=False, per_step=True) for name in summed}
     inside = set(ast.walk(_outermost(loop)))
     for node, dividend, divisor in _divisions(loop.scope):
         is_size = any(_called(each) == "len" for each in ast.walk(divisor))

@@ -16,21 +16,17 @@ class RateGain:
     """Multiplies the learning rates of PyTorch's optimizers during their steps."""
 
     def __init__(self, session: Session) -> None:
-        self._clock = session.clock
-        self._exchange = session.exchange
+        self._session = session
         self._gain = rates.Gain()
         self._stepping: Any = None  # the outermost optimizer; it may pass its rates on to an inner one
 
     def before_step(self, optimizer: Any) -> None:
         """Raise the rates, and record the script's own for the agent."""
-        clock = self._clock
-        if clock.batch:
-            clock.batch.end_work()
+        clock = self._session.clock
         if self._stepping is None and rates.adjustable([optimizer]):
             self._stepping = optimizer
             clock.record_optimizer(optimizer)
-            self._exchange.before_optimizer(optimizer)
-            self._gain.apply(optimizer, clock.reading.gain, clock.noise)
+            self._gain.apply(optimizer, 1 if self._session.shares else clock.reading.gain)
 
     def after_step(self, optimizer: Any = None) -> None:
         """Restore the rates. None stands for any optimizer, whose step may have raised an exception."""
@@ -99,25 +95,18 @@ def _scaled(before: Any, now: Any, gain: float) -> Any:
 
 
 class GradientScale:
-    """Multiplies gradients as they are computed, because a plain loop clips them before Starling has its turn."""
+    """Multiplies gradients as they are computed, because a plain loop takes the mean of the rows that it gets."""
 
     def __init__(self) -> None:
         self._hooks: list[Any] = []
         self._factor = 1.0
-        self._used = False
 
     def scale(self, parameters: list[Any], factor: float) -> None:
         """Multiply the gradients of some parameters until release is called."""
         self.release()
         self._factor = factor
-        self._used = False
         if factor != 1:
             self._hooks = [parameter.register_hook(self._multiply) for parameter in parameters]
-
-    def scale_further(self, factor: float) -> None:
-        """Use another factor for further terms of the loss, unless the first backward pass is yet to come."""
-        if self._used:
-            self._factor = factor
 
     def release(self) -> None:
         """Remove the hooks."""
@@ -125,5 +114,4 @@ class GradientScale:
             self._hooks.pop().remove()
 
     def _multiply(self, gradient: Any) -> Any:
-        self._used = True
         return None if gradient is None else gradient * self._factor

@@ -21,7 +21,7 @@ def accumulate(count: int, loader: Any = None, *, share_rows: bool = False) -> I
     """Return this peer's share of the count micro-batches of one step, for use in place of range(count).
 
     With a loader, the items are its batches instead of indexes, and a new pass begins when one ends. Use it inside
-    starling.steps, and keep dividing each loss by count: Starling scales the gradients.
+    starling.steps, and keep dividing each loss by count: the peers sum their gradients.
 
     share_rows says that the loss is a mean over independent rows, so that peers may divide the one batch of a step.
     """

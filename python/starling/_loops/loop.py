@@ -20,7 +20,6 @@ from .schedules import Schedules
 log = logging.getLogger("starling")
 
 MAX_UNSEEN = 24  # steps; a gradient scaler skips up to 16 in a row as it lowers its initial scale
-MAX_TIMED = 8  # whole steps within which the agent decides whether the peers divide rows
 
 _bases: Any = weakref.WeakKeyDictionary()  # the count of each scheduler at the end of the last loop
 
@@ -50,7 +49,6 @@ class Loop:
         self.stride = 0  # the greatest common divisor of the iterations between optimizer steps; 0 until it is known
         self._since = 0  # iterations since the last optimizer step, including the current one
         self._steps, self.stepped = 0, False  # in the loop, and in the current iteration
-        self._unshared = 0  # consecutive steps of a counting loop that its peers have not shared
         self._entered = False  # an iteration has begun
         self._unseen = 0  # consecutive steps in which no optimizer's step method ran
         self.bypassed = False  # the script trains outside the iterations, so the loop was closed
@@ -87,8 +85,7 @@ class Loop:
         # A loop over steps skips just before an optimizer step, where scripts tend to do their periodic work. A loop
         # over epochs skips just after one, so that an epoch ends with a whole step.
         phase = 0 if self._epoch else self.stride - 1
-        needs_all = self._clock.takes_all or self._unshared > 0
-        if needs_all or not self.stride or not self.schedules.measured or self._since != phase:
+        if self._clock.takes_all or not self.stride or not self.schedules.measured or self._since != phase:
             return self.position
         behind = min(self._clock.step + phase, self._length - 1) - self.position
         return self.position + max(0, behind) // self.stride * self.stride
@@ -96,7 +93,7 @@ class Loop:
     def enter(self, number: int) -> int:
         """Begin the iteration that upcoming has returned, and return how many were skipped."""
         if self._examines and not self._steps and not self._since:
-            self._count = counting.find(over_epochs=self._epoch > 0)
+            self._count = counting.find(self._epoch > 0, self.flat.summed if self.flat else ())
         skipped, self.position = number - self.position, number + 1
         self.schedules.skip(skipped)
         self.schedules.enter()
@@ -134,6 +131,8 @@ class Loop:
         if self._mesh.session.loop is self:
             self.after_step(None)
             self.gradients.release()
+            for inner in reversed([self.flat] if self.flat else list(self.nested.values())):
+                inner.close()
             if self._clock.reading.finished:
                 self._scale()
             self.schedules.end()
@@ -152,6 +151,8 @@ class Loop:
         if self._clock.reading.finished:
             self._scale()
             return False
+        if sharing := self._mesh.session.sharing:
+            sharing.before_optimizer()
         self._unseen = 0
         self._stepping[-1].add(id(optimizer))
         if self._rates and self._mesh.active:
@@ -193,11 +194,8 @@ class Loop:
             return
         clock.limit(Limit(1, f"the loop takes all its steps, because {count.why}"))
         divisible = count.per_step or self.flat is None or not self.flat.accumulates
-        shares = divisible and clock.batch is not None and clock.portion is not None
         has_company = len(self._mesh.data.shards) < self._mesh.data.of
-        self._unshared = self._unshared + 1 if has_company and not shares else 0
-        offers_rows = divisible and clock.batch is not None and clock.batch.splits
-        if self._unshared > (MAX_TIMED if offers_rows else 0):
+        if has_company and not (divisible and self._mesh.session.shares):
             clock.take_all_steps()
 
     def _check_alternation(self) -> None:

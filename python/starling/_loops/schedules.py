@@ -68,6 +68,11 @@ class Schedules:
         """Whether the paces are known."""
         return all(len(each.paces) == WINDOWS for each in self._all)
 
+    @property
+    def unsettled(self) -> int:
+        """The most steps in which the learning rates may still be guessed."""
+        return WINDOWS if self._before_guess else 0
+
     def begin(self, position: int) -> None:
         """Move to the loop's first iteration."""
         if position == 0:

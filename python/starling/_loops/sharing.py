@@ -2,31 +2,30 @@
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Callable, Iterable, Iterator, MutableMapping
+from collections.abc import Callable, Iterator, MutableMapping
 from copy import copy
-from itertools import islice
 from operator import length_hint
 from typing import Any
 
 import torch
 
-from .._checks.watch import is_private
-from .._clock.portions import Batch, Layout
+from .._checks.watch import ModuleWatch, is_private
 from .._clock.units import rows_of
 from .._data.sharding import views_of
 from .._hooks import samplers
+from .._summing.order import Order, Pass
+from .._summing.step import Layout, Piece, SharedStep, Step
 from ..mesh import Mesh
 from ..sampler import DistributedSampler
 from .cycle import Cycle
-
-log = logging.getLogger("starling")
 
 
 def obstacle(mesh: Mesh, loader: Any) -> str:
     """Return why no loop could share the batches of a loader, or an empty string. loader may be None."""
     if mesh.ranks > 1:
         return "it has several processes"
+    if not isinstance(mesh.session.watch, ModuleWatch):
+        return "its model is not a PyTorch module"
     if any(True for _ in views_of(loader)):
         return "starling.shard divides its data"
     if any(map(_divides, samplers.chain(loader))):
@@ -40,12 +39,6 @@ def obstacle(mesh: Mesh, loader: Any) -> str:
 
 def _divides(sampler: Any) -> bool:
     return isinstance(sampler, DistributedSampler) or getattr(sampler, "num_replicas", 1) > 1
-
-
-def decline(mesh: Mesh, why: str) -> None:
-    """Tell the user of an obstacle, if the run would otherwise share batches."""
-    if mesh.session.clock.portion:
-        log.warning("this peer does not share its batches: %s", why)
 
 
 def layout_of(loader: Any, micro_batches: int, splits: bool = False) -> Layout:
@@ -70,48 +63,67 @@ def select_rows(item: Any, rows: list[int], size: int) -> Any:
     return selected
 
 
-def own_rows(item: Any, batch: Batch, index: int) -> Any:
-    """Return this peer's rows of the micro-batch at an index, or all if they cannot be divided."""
-    selected = select_rows(item, batch.own[index], batch.grain) if batch.share_of(index) < 1 else None
+def own_rows(item: Any, piece: Piece) -> Any:
+    """Return a piece of a micro-batch, or all rows if they cannot be divided."""
+    selected = select_rows(item, list(piece.parts), piece.of) if piece.share < 1 else None
     return item if selected is None else selected
-
-
-def trained_by(optimizers: Iterable[Any]) -> list[Any]:
-    """Return the parameters that get gradients, each once."""
-    groups = (group for optimizer in optimizers for group in optimizer.param_groups)
-    return list({id(p): p for group in groups for p in group["params"] if p.requires_grad}.values())
 
 
 class Reader:
     """Reads a loader in the order that all peers have while they share batches, and otherwise in this peer's own."""
 
-    def __init__(self, mesh: Mesh, loader: Any) -> None:
+    def __init__(self, mesh: Mesh, loader: Any, order: Order) -> None:
         self._mesh = mesh
         self._loader = loader
+        self._order = order
         self._obstructed = bool(obstacle(mesh, loader))
         self._own = Cycle()
-        self._common: Iterator[Any] | None = None
-        self._epoch = 0  # of that pass
+        self._common: Pass | None = None
+        self._pass = 0, 0  # the key of its order, and its epoch
         self._next = 0  # the index of its next micro-batch
+        self._step: Step | None = None
+        self._read: list[Any] = []  # the micro-batches of that step, because a backup may need any of them
 
-    def take(self, begin: Callable[[], Iterator[Any]], epoch: int, index: int) -> list[Any]:
-        """Return a micro-batch of an epoch, or none if the loader is too short. begin starts a pass over the loader."""
+    def take(self, begin: Callable[[], Iterator[Any]], step: Step, first: int, piece: Piece) -> list[Any]:
+        """Return the rows of a piece, or nothing if the loader is too short.
+
+        begin starts a pass over the loader. first is the index of the step's first micro-batch in its epoch.
+        """
         if self._obstructed:
             return self._own.take(begin)
-        if self._mesh.session.clock.portion is None:
+        is_alone = len(self._mesh.data.shards) == self._mesh.data.of
+        continues = self._common is not None and is_alone and not step.offered  # a new pass would repeat samples
+        if not step.common and not continues:
             self._common = None
             return self._own.take(lambda: self._begin_own(begin))
-        if self._common is None or epoch != self._epoch or index < self._next:
+        if not isinstance(step, SharedStep):
+            return self._take_common(begin, step.batch.epoch, first + piece.number, 1)
+        if step is not self._step:
+            self._step = step
+            self._read = self._take_common(begin, step.batch.epoch, first, step.batch.length)
+        return [own_rows(fresh(item), piece) for item in self._read[piece.number : piece.number + 1]]
+
+    def _take_common(self, begin: Callable[[], Iterator[Any]], epoch: int, index: int, count: int) -> list[Any]:
+        length = length_hint(self._loader)
+        later, index = divmod(index, length)
+        this_pass = self._order.key, epoch + later
+        if self._common is None or this_pass != self._pass or index < self._next:
             self._own = Cycle()  # a loader with persistent workers has only one iterator
-            samplers.share_order(self._loader, epoch, self._mesh.seed)
-            self._common = islice(begin(), None)
-            self._epoch = epoch
+            self._common = self._order.read(begin, epoch + later)
+            self._pass = this_pass
             self._next = 0
         skipped = index - self._next
-        self._next = index + 1
-        return list(islice(self._common, skipped, skipped + 1))
+        self._next = min(index + count, length)
+        taken = self._common.take(skipped, self._next - index)
+        rest = index + count - length  # a step of starling.accumulate may reach into the next epoch
+        return taken + self._take_common(begin, epoch + later + 1, 0, rest) if rest > 0 else taken
 
     def _begin_own(self, begin: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         mesh = self._mesh
         samplers.reseed(self._loader, mesh.peer, mesh.session.steps, mesh.seed, mesh.ranks)
         return begin()
+
+
+def fresh(item: Any) -> Any:
+    """Return a shallow copy of a micro-batch that may be needed again, because scripts remove its labels."""
+    return copy(item) if isinstance(item, (MutableMapping, list)) else item

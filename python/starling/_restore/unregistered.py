@@ -84,6 +84,10 @@ class Unregistered:
                 for what, remedy in survey.forgotten(follows_clock):
                     self._warn(what, remedy)
 
+    def objects(self) -> list[Any]:
+        """Return the objects that have been found."""
+        return [holder.value for holder in self._holders.values()]
+
     def before_save(self) -> None:
         """Find the objects that are new since the last search."""
         if self._steps:

@@ -11,7 +11,8 @@ import random
 import secrets
 import sys
 import zlib
-from contextlib import nullcontext, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from typing import Any
 
 import numpy as np
@@ -21,6 +22,31 @@ from .member import Member
 
 log = logging.getLogger("starling")
 
+SEEDS = "_starling_seeds"  # the module with which starling run has seeded the global generators
+
+
+def global_states(of_torch: bool = True) -> list[Any]:
+    """Return the states of the global generators on the host."""
+    states = [random.getstate(), np.random.get_state()]
+    return [*states, sys.modules["torch"].get_rng_state().numpy()] if of_torch else states
+
+
+def set_global_states(states: list[Any]) -> None:
+    """Restore a result of global_states, with PyTorch's."""
+    torch = sys.modules["torch"]
+    random.setstate(states[0])
+    np.random.set_state(states[1])
+    torch.set_rng_state(torch.from_numpy(states[2]))
+
+
+def seed_host(label: str) -> int:
+    """Seed those generators, and return PyTorch's seed."""
+    seeds = [zlib.crc32(f"{label} {name}".encode()) for name in ("python", "numpy", "torch")]
+    random.seed(seeds[0])
+    np.random.seed(seeds[1])
+    sys.modules["torch"].default_generator.manual_seed(seeds[2])
+    return seeds[2]
+
 
 class Generators:
     """The global generators of Python, NumPy and PyTorch, and those of the model's devices."""
@@ -28,15 +54,20 @@ class Generators:
     def __init__(self, mesh: Member) -> None:
         self._mesh = mesh
         self._torch: Any = sys.modules.get("torch")
-        self._joined = pickle.dumps(self._states())
+        self._joined = pickle.dumps(global_states(self._torch is not None))
         self._common: list[Any] | None = None  # the states when training began
         self._common_devices: list[tuple[Any, Any]] = []
         self._seed = 0
+        self._lent = False
+        if SEEDS in sys.modules:
+            sys.modules[SEEDS].end()
 
     def separate(self) -> None:
         """Reseed when training begins, and again if the script has set a seed since."""
+        if self._lent:
+            return
         if self._common is None:
-            self._common, self._common_devices = self._states(), self._device_states()
+            self._common, self._common_devices = global_states(self._torch is not None), self._device_states()
         elif self._torch is None or self._torch.initial_seed() == self._seed:
             return
         # Each seed derives from the generator's own, so that ranks with equal seeds still agree.
@@ -52,13 +83,52 @@ class Generators:
             self._seed, devices = seeds[2], self._device_states()
             self._torch.manual_seed(self._seed)
             for device, state in devices:  # ranks may have seeded their devices differently
-                backend = getattr(self._torch, device.type)
-                with backend.device(device) if hasattr(backend, "device") else nullcontext():
-                    backend.manual_seed(zlib.crc32(state.numpy().tobytes(), self._seed))
+                self._seed_device(device, zlib.crc32(state.numpy().tobytes(), self._seed))
+
+    def _seed_device(self, device: Any, seed: int) -> None:
+        backend = getattr(self._torch, device.type)
+        with backend.device(device) if hasattr(backend, "device") else nullcontext():
+            backend.manual_seed(seed)
+
+    def seed(self, label: str) -> None:
+        """Give all generators states that depend only on a label, and so may be those of other peers."""
+        self.separate()
+        self._seed = seed_host(label)
+        for device, _ in self._common_devices:
+            self._seed_device(device, self._seed)
+
+    @contextmanager
+    def lending(self) -> Iterator[None]:
+        """Let the caller set the generators on the host, and restore them afterwards."""
+        self.separate()
+        states, was_lent = global_states(), self._lent
+        self._lent = True
+        try:
+            yield
+        finally:
+            self._lent = was_lent
+            set_global_states(states)
+
+    def common_states(self, states: list[Any] | None) -> list[Any]:
+        """Return states that other peers are likely to have: the script's if it has seeds, and otherwise the run's."""
+        states = states or self._common or global_states()
+        if SEEDS in sys.modules:
+            return states
+        current = global_states()
+        set_global_states(states)
+        is_seeded = self._seeded()
+        seed_host(str(self._mesh.seed))
+        of_run = global_states()
+        set_global_states(current)
+        return [*of_run[:2], states[2]] if is_seeded else of_run
 
     def step(self) -> None:
         """Separate at the latest after the first step."""
-        if self._common is None and self._seeded() and pickle.dumps(self._states()) != self._joined:
+        if (
+            self._common is None
+            and self._seeded()
+            and pickle.dumps(global_states(self._torch is not None)) != self._joined
+        ):
             log.warning(
                 "peers with equal seeds drew the same random numbers for the first step; from here on each has its own"
             )
@@ -91,7 +161,3 @@ class Generators:
             (device, getattr(self._torch, device.type, None)) for device in devices if device.type != "cpu"
         )
         return [(device, each.get_rng_state(device)) for device, each in backends if hasattr(each, "get_rng_state")]
-
-    def _states(self) -> list[Any]:
-        states = [random.getstate(), np.random.get_state()]
-        return states if self._torch is None else [*states, self._torch.get_rng_state().numpy()]

@@ -14,6 +14,7 @@ from .._clock import kinds
 from .._clock.clock import Clock
 from .._clock.rates import Rates
 from .._clock.resuming import LateSchedules
+from .._clock.slowdown import Slowdown
 from .._devices.late import Late
 from .._exchange import Exchange
 from .._hooks.signals import Termination
@@ -21,7 +22,7 @@ from ..model import Model
 from ..state import State
 from .decision import Decision
 from .generators import Generators
-from .member import Coverage, Loop, Member
+from .member import Coverage, Loop, Member, Sharing
 from .result import Result
 from .second_model import Succession
 
@@ -63,6 +64,8 @@ class Session:
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
         self.exchange = Exchange()
+        self.sharing: Sharing | None = None  # of the loop that has last offered a batch
+        self.slowdown = Slowdown()
         self.copies: Copies | None = None
         self.fingerprints: Fingerprints | None = None
         self.unregistered: Unregistered | None = None
@@ -104,6 +107,16 @@ class Session:
         """Whether this process is a fork of the one that joined, such as a worker of a data loader."""
         return os.getpid() != self._process
 
+    @property
+    def divided(self) -> bool:
+        """Whether other peers have a part in the current step."""
+        return self.sharing is not None and self.sharing.divided
+
+    @property
+    def shares(self) -> bool:
+        """Whether the latest step was on the script's own batch, which other peers may share."""
+        return self.sharing is not None and self.sharing.offers and self.sharing.common
+
     def before_turn(self, steps: int) -> dict[str, Any]:
         """Prepare for the agent's turn, and return more fields for the step message."""
         if not self.active:
@@ -132,13 +145,18 @@ class Session:
         if self.clock.skips:
             self._prepare_to_skip()
         fields = dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
+        if self.sharing is not None:
+            if self.shares and self.sharing.has_loader:  # a backup may rightly train the same rows as another peer
+                fields.pop("batches", None)
+            fields.update(self.sharing.before_turn())
         return {**fields, **self.coverage.step()} if self.coverage is not None else fields
 
     def _prepare_to_skip(self) -> None:
         clock = self.clock
         for optimizer in self.parts("param_groups") if self.loop is None else self.loop.optimizers:
             clock.limit(kinds.limit_of(optimizer, clock.rate or 0, clock.step))
-        self.exchange.before_skip()
+        if not self.divided:  # a peer that skips shared steps takes the state of another
+            self.exchange.before_skip()
 
     def after_mix(self) -> None:
         """Check that the next step keeps the mix. In a process group, all ranks must have the mix by now."""
@@ -153,6 +171,8 @@ class Session:
         """Take note of the parameters that the agent has left, and return changed."""
         if changed:
             self.update_copies()
+            if self.sharing is not None:
+                self.sharing.after_change()
         self.exchange.after_turn()
         if self.coverage is not None:
             self.coverage.after_turn()
@@ -165,10 +185,14 @@ class Session:
             self.termination.after_turn()
         return changed
 
+    def named_parts(self) -> dict[str, Any]:
+        """Return the objects that the script has added to its state."""
+        state = self.mesh.state
+        return state._parts if type(state) is State else {}
+
     def parts(self, attribute: str) -> list[Any]:
         """Return the objects that the script has added to its state and that have an attribute."""
-        state = self.mesh.state
-        parts = state._parts.values() if type(state) is State else ()
+        parts = self.named_parts().values()
         return [part.whole if isinstance(part, MasterPartition) else part for part in parts if hasattr(part, attribute)]
 
     def update_copies(self) -> None:

@@ -18,6 +18,7 @@ _LIGHTNING = ["_frameworks.lightning.auto.attach", "_frameworks.lightning.auto.r
 
 # The functions of the package that get each module after its import.
 PATCHES = {
+    "numpy.random": [],  # only for _starling_seeds
     "torch": ["_auto.plain.watch", "_auto.plateau.torch", "_auto.folders.torch"],
     "safetensors.torch": ["_auto.folders.safetensors"],
     "transformers.trainer": ["_frameworks.huggingface.auto.attach", "_frameworks.huggingface.auto.restrict"],
@@ -73,11 +74,15 @@ class Loader:
     def exec_module(self, module: ModuleType) -> None:
         self._spec.loader = vars(module)["__loader__"] = self._loader
         self._loader.exec_module(module)
+        if seeds := sys.modules.get("_starling_seeds"):
+            seeds.after_import(module)
+        if not (patches := PATCHES.pop(self._spec.name, [])):
+            return
         try:
             auto = import_module("starling._auto")
         except ImportError:  # a tool in another environment; the launcher has checked that of the command
             return
-        auto.patch(module, PATCHES.pop(self._spec.name, []))
+        auto.patch(module, patches)
 
 
 def run_next() -> None:
@@ -92,6 +97,8 @@ def run_next() -> None:
 if __name__ == "sitecustomize":
     if os.environ.get("STARLING_SOCKET") and os.environ.get("STARLING_ATTACH"):
         sys.meta_path.insert(0, Finder())
+        if seed := os.environ.get("STARLING_SEED"):
+            import_module("_starling_seeds").begin(seed)
         if os.environ.get("STARLING_COPY") and os.environ.get("STARLING_RECORDS"):
             import_module("_starling_writes").watch(os.environ["STARLING_COPY"], os.environ["STARLING_RECORDS"])
     run_next()

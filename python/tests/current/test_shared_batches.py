@@ -1,14 +1,11 @@
 """The Trainer of Hugging Face trains its portion of each batch."""
 
-import time
-
 import datasets
 import pytest
 import tokenizers
 import torch
 import transformers
-from clocked import clocked
-from forked import Host
+from clocked import always, clocked
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET, ROWS, stream, trainer_of
 from torch.nn.utils import parameters_to_vector
@@ -18,23 +15,19 @@ from trl import SFTConfig, SFTTrainer
 OPTIONS = {"gradient_accumulation_steps": 4, "save_strategy": "no", "max_steps": 20}  # 8 steps in an epoch
 
 
-def portion(first, count, noise=1):
-    return lambda step: {"first": first, "count": count, "of": 4, "noise": noise}
-
-
 @pytest.fixture
 def train(tmp_path_factory, monkeypatch):
-    """Train with an agent that gives a portion for each step or, for None, without Starling."""
+    """Train with an agent that gives the tasks of each step or, for None, without Starling."""
 
-    def run(portions, make=trainer_of, start=0, advance=1, resume=None, **options):
+    def run(tasks, make=trainer_of, start=0, advance=1, resume=None, **options):
         folder = tmp_path_factory.mktemp("peer")
         monkeypatch.chdir(folder)
         trainer = make(**{**OPTIONS, **options})
-        if portions is None:
+        if tasks is None:
             trainer.remove_callback(MeshCallback)
             trainer.train()
         else:
-            with clocked(folder, monkeypatch, advance, start, portions=portions) as agent:
+            with clocked(folder, monkeypatch, advance, start, tasks=tasks) as agent:
                 trainer.train(resume)
             trainer.messages = agent.steps
         trainer.folder = folder
@@ -53,39 +46,26 @@ def batches(trainer, rows=16):
 
 
 def test_a_lone_peer_has_the_bits_of_the_script(train):
-    shared = train(portion(0, 4), data=ROWS[:102])
+    shared = train(always("alone"), data=ROWS[:102])
     assert torch.equal(weights(shared), weights(train(None, data=ROWS[:102])))
-    assert {(body["batch"]["rows"], body["batch"]["momentum"]) for body in shared.messages} == {(16, 0.9)}
+    assert [body["batch"]["position"] for body in shared.messages] == list(range(1, 21))
     assert not {"training_step", "get_batch_samples"} & set(vars(shared))
 
 
 def test_the_peers_read_each_batch_of_the_script_once(train):
-    a, b = batches(train(portion(0, 1)), 4), batches(train(portion(1, 3)), 12)
+    a, b = batches(train(always((0, 4))), 4), batches(train(always((4, 12))), 12)
     assert [sorted(x + y) for x, y in zip(a, b)] == [sorted(batch) for batch in batches(train(None))]
 
 
-def test_a_short_last_batch_is_covered(train):
-    peers = [train(portion(i, 1), data=ROWS[:22], max_steps=2) for i in range(4)]
-    assert {row for peer in peers for row in peer.model.seen} == set(range(22))
-    assert [peer.state.global_step for peer in peers] == [2] * 4
-
-
-@pytest.mark.parametrize(("start", "advance"), [(3, 1), (16, 1), (0, 3), (5, 11)])
-def test_a_peer_that_skips_steps_reads_the_batch_of_the_run(train, start, advance):
-    steps = [start, *range(start + 1, 20, advance)]
-    whole = batches(train(None))
-    assert batches(train(portion(0, 4), start=start, advance=advance)) == [whole[step] for step in steps]
-
-
-@pytest.mark.parametrize(("start", "steps"), [(10, range(10, 20)), (13, range(13, 20)), (17, [10, 18, 19])])
+@pytest.mark.parametrize(("start", "steps"), [(10, range(10, 20)), (13, range(13, 20)), (17, range(17, 20))])
 def test_a_resumed_trainer_reads_the_batch_of_the_run(train, start, steps):
     alone = train(None, save_strategy="steps", save_steps=10)
-    resumed = train(portion(0, 4), start=start, resume=str(alone.folder / "out/checkpoint-10"))
+    resumed = train(always((0, 16)), start=start, resume=str(alone.folder / "out/checkpoint-10"))
     assert batches(resumed) == [batches(alone)[step] for step in steps]
 
 
 def test_whole_batches_come_in_an_order_of_the_peer(train):
-    own = batches(train(lambda step: portion(0, 4)(step) if step < 3 or step > 5 else None))
+    own = batches(train(lambda step: [(0, 16)] if step < 3 or step > 5 else "whole"))
     assert [a == b for a, b in zip(own, batches(train(None)))] == [True] * 3 + [False] * 3 + [True] * 14
 
 
@@ -129,21 +109,32 @@ def rows_on_request(**options):
     return trainer
 
 
-def rows(first, count, of):
-    return lambda step: {"first": first, "count": count, "of": of, "noise": 1.3, "rows": True}
-
-
-SGD = {"optim": "sgd", "learning_rate": 0.5, "weight_decay": 0.1, "max_grad_norm": 0, "max_steps": 1}
+SGD = {"optim": "sgd", "learning_rate": 0.5, "weight_decay": 0.1, "max_steps": 3, "logging_steps": 1}
 
 
 @pytest.mark.parametrize("make", [rows_on_request, language_model, by_trl, classifier])
 @pytest.mark.parametrize("micro_batches", [1, 4])
-def test_the_average_over_rows_is_the_step_of_the_script(train, make, micro_batches):
-    size = 4 * micro_batches
+def test_the_sum_over_rows_has_the_weights_and_logs_of_the_script(train, make, micro_batches):
+    last = 4 * micro_batches - 1
     options = {**SGD, "gradient_accumulation_steps": micro_batches}
-    a, b, alone = (train(each, make, **options) for each in (rows(0, size - 1, size), rows(size - 1, 1, size), None))
-    assert not torch.allclose(weights(b), weights(alone))
-    torch.testing.assert_close(((size - 1) * weights(a) + weights(b)) / size, weights(alone))
+    assert_same(train(always((last, 1), (0, last)), make, **options), train(None, make, **options))
+
+
+@pytest.mark.parametrize("make", [trainer_of, language_model, packed_by_trl])
+def test_a_backup_completes_the_batch(train, make):
+    assert_same(train(always((12, 4), (0, 4), (4, 8)), make, **SGD), train(None, make, **SGD))
+
+
+def assert_same(shared, alone):
+    torch.testing.assert_close(weights(shared), weights(alone))
+    for key in "loss", "grad_norm", "num_tokens", "train_loss":
+        got, want = ([entry.get(key, 0) for entry in each.state.log_history] for each in (shared, alone))
+        assert got == pytest.approx(want, rel=1e-4)
+
+
+@pytest.mark.parametrize("start", [3, 16])
+def test_a_joining_peer_reads_the_batch_of_the_run(train, start):
+    assert batches(train(always((0, 16)), start=start)) == batches(train(None))[start:]
 
 
 def with_batch_norm(**options):
@@ -160,72 +151,23 @@ def with_own_loss(**options):
 
 @pytest.mark.parametrize("make", [trainer_of, packed_by_trl, with_batch_norm, with_own_loss])
 def test_rows_that_may_depend_on_each_other_are_not_offered(train, make):
-    assert not train(portion(0, 4), make, max_steps=1).messages[0]["batch"]["splits"]
+    assert not train(always((0, 16)), make, max_steps=1).messages[0]["batch"]["splits"]
 
 
 def test_a_peer_with_smaller_micro_batches_trains_the_same_rows(train):
-    smaller = train(portion(1, 2), gradient_accumulation_steps=8, per_device_train_batch_size=2)
-    assert smaller.model.seen == train(portion(1, 2)).model.seen
+    smaller = train(always((4, 8)), gradient_accumulation_steps=8, per_device_train_batch_size=2)
+    assert smaller.model.seen == train(always((4, 8))).model.seen
 
 
 def test_the_count_of_operations_is_that_of_the_script(train):
-    shared, alone = (train(each, language_model, max_steps=2) for each in (portion(1, 1), None))
+    shared, alone = (train(each, language_model, max_steps=2) for each in (always((4, 4)), None))
     assert shared.state.total_flos == alone.state.total_flos > 0
 
 
 def test_a_joining_peer_passes_a_short_last_batch(train):
-    assert len(train(portion(0, 1), start=3, data=ROWS[:102]).messages) == 17
-
-
-@pytest.mark.parametrize("make", [trainer_of, language_model, packed_by_trl])
-def test_the_average_of_sgd_is_the_step_of_the_script(train, make):
-    a, b, alone = (train(each, make, **SGD) for each in (portion(0, 1, 1.9), portion(1, 3, 1.1), None))
-    torch.testing.assert_close((weights(a) + 3 * weights(b)) / 4, weights(alone))
-    losses = [each.state.log_history[-1]["train_loss"] for each in (a, b, alone)]
-    assert (losses[0] + 3 * losses[1]) / 4 == pytest.approx(losses[2], rel=1e-5)
-
-
-@pytest.mark.parametrize("optim", ["adamw_torch", "adamw_torch_fused", "adamw_8bit", "rmsprop", "sgd"])
-def test_the_noise_lengthens_a_normalised_or_clipped_step(train, optim):
-    start = weights(trainer_of())
-    plain, noisy = (weights(train(portion(0, 1, noise), optim=optim, max_steps=1)) - start for noise in (1, 2))
-    torch.testing.assert_close(noisy, 2 * plain)
-
-
-def test_the_second_moments_of_adam_do_not_depend_on_the_noise(train):
-    peers = [train(portion(0, 1, noise), adam_beta2=0.5, max_grad_norm=0, learning_rate=1e-3) for noise in (1, 2)]
-    plain, noisy = (peer.optimizer.state[peer.model.layer.bias]["exp_avg_sq"].item() for peer in peers)
-    assert noisy == pytest.approx(plain, rel=0.1)
-
-
-def test_an_inexact_average_does_not_change_them(train):
-    def second_moment(noise):
-        peer = train(lambda step: {**portion(0, 1, noise)(step), "inexact": True}, max_grad_norm=0, learning_rate=1e-4)
-        return peer.optimizer.state[peer.model.layer.bias]["exp_avg_sq"].item()
-
-    assert second_moment(2) == pytest.approx(second_moment(1) / 4, rel=0.02)
+    assert len(train(always((0, 16)), start=3, data=ROWS[:102]).model.seen) == 3 * 102 - 6 - 3 * 16
 
 
 def test_a_stream_is_trained_whole(train, caplog):
-    assert len(train(portion(0, 1), data=stream(), max_steps=3).model.seen) == 48
+    assert len(train(always((0, 4)), data=stream(), max_steps=3).model.seen) == 48
     assert "does not share its batches: its data set has no length" in caplog.text
-
-
-@pytest.mark.parametrize("recipe", ["auto", "trickle"])
-def test_real_peers_divide_the_batches(tmp_path, recipe):
-    def script():
-        trainer = trainer_of(**OPTIONS)
-        trainer.model.register_forward_hook(lambda *_: time.sleep(0.05))  # the time of a micro-batch
-        trainer.train()
-        return len(trainer.model.seen), weights(trainer)
-
-    a, b = (Host(tmp_path / name, "sooner", min_peers=2, recipe=recipe) for name in "ab")
-    a.start(script)
-    b.start(script, beside=a)
-    try:
-        (rows_a, model_a), (rows_b, model_b) = a.result(), b.result()
-    finally:
-        b.kill()
-    assert torch.equal(model_a, model_b)
-    assert rows_a + rows_b < 2 * 20 * 16
-    assert "batches    each of 2 peers takes" in a.peer.log.read_text()

@@ -1,14 +1,14 @@
 """Plain loops, accelerate and Lightning train their portion of each batch."""
 
 import multiprocessing
+import random
 
 import accelerate
 import lightning
 import pytest
 import starling
 import torch
-from clocked import clocked
-from forked import Host
+from clocked import always, clocked
 from starling._loops.sharing import select_rows
 from starling.lightning import MeshCallback
 from torch.nn.utils import clip_grad_norm_, parameters_to_vector
@@ -110,25 +110,20 @@ def fit(job, count=4, share_rows=False, **options):
 
 
 LOOPS = [nested, flat, accelerated, fit]
-OBSERVED = (flat, accelerated)  # these take their first step whole
-
-
-def portion(first, count, noise=1):
-    return lambda step: {"first": first, "count": count, "of": 4, "noise": noise}
 
 
 @pytest.fixture
 def train(tmp_path_factory, monkeypatch):
-    """Train with an agent that gives a portion for each step or, for None, without an agent."""
+    """Train with an agent that gives the tasks of each step or, for None, without an agent."""
 
-    def run(loop, portions, start=0, advance=1, **options):
+    def run(loop, tasks, start=0, advance=1, **options):
         accelerate.state.AcceleratorState._reset_state(True)
         accelerate.state.GradientState._reset_state()
         job = Job(**options)
-        if portions is None:
+        if tasks is None:
             loop(job)
             return job
-        with clocked(tmp_path_factory.mktemp("peer"), monkeypatch, advance, start, portions=portions) as agent:
+        with clocked(tmp_path_factory.mktemp("peer"), monkeypatch, advance, start, tasks=tasks) as agent:
             loop(job)
         for worker in multiprocessing.active_children():  # a loader that is collected would wait 5 s for each
             worker.terminate()
@@ -140,80 +135,40 @@ def train(tmp_path_factory, monkeypatch):
 
 @pytest.mark.parametrize("loop", LOOPS)
 def test_a_lone_peer_has_the_bits_of_the_script(train, loop):
-    shared = train(loop, portion(0, 4), rows=35)
-    assert torch.equal(shared.weights(), train(loop, None, rows=35).weights())
+    shared = train(loop, always("alone"), rows=35, shuffle=True)
+    assert torch.equal(shared.weights(), train(loop, None, rows=35, shuffle=True).weights())
     assert {(body["batch"]["rows"], body.get("stride")) for body in shared.messages} == {(8, None)}
 
 
 @pytest.mark.parametrize("loop", LOOPS)
 @pytest.mark.parametrize("loader", [{}, {"num_workers": 1, "persistent_workers": True}])
 def test_the_peers_train_each_row_once_in_an_epoch(train, loop, loader):
-    a, b = (train(loop, each, shuffle=True, **loader).seen for each in (portion(0, 1), portion(1, 3)))
+    a, b = (train(loop, each, shuffle=True, **loader).seen for each in (always((0, 2)), always((2, 6))))
     epochs = a[-16:-8] + b[-48:-24], a[-8:] + b[-24:]
     assert sorted(epochs[0]) == sorted(epochs[1]) == list(range(32))
     assert epochs[0] != epochs[1]
 
 
-@pytest.mark.parametrize("loop", [*LOOPS, with_a_penalty, with_one_backward_pass])
-def test_the_average_of_sgd_is_the_step_of_the_script(train, loop):
-    options = {"epochs": 1, "rows": 16 if loop in OBSERVED else 8}
-    a, b, alone = (train(loop, each, **options).weights() for each in (portion(0, 1, 1.9), portion(1, 3, 1.1), None))
-    assert not torch.allclose(a, alone)
-    torch.testing.assert_close((a + 3 * b) / 4, alone)
-
-
-@pytest.mark.parametrize("loop", LOOPS)
-def test_clipping_sees_the_scaled_gradient(train, loop):
-    options = {"epochs": 1, "rows": 16 if loop in OBSERVED else 8, "clip": 0.1}
-    norms = []
-
-    def watched(job):
-        def record(*_):
-            norms.append(parameters_to_vector([p.grad for p in job.parameters()]).norm().item())
-
-        job.optimizer.register_step_post_hook(record)
-        loop(job)
-
-    assert train(watched, portion(0, 1, 1.5), **options).messages[-1]["batch"]["work"] > 0
-    assert norms[-1] == pytest.approx(0.1, rel=1e-3)
-
-
-@pytest.mark.parametrize("loop", LOOPS)
-def test_a_short_last_batch_is_covered(train, loop):
-    peers = [train(loop, portion(i, 1), rows=19, epochs=2) for i in range(4)]
-    assert {row for peer in peers for row in peer.seen} == set(range(19))
-    assert {peer.scheduler.last_epoch for peer in peers} == {train(loop, None, rows=19, epochs=2).scheduler.last_epoch}
-
-
 @pytest.mark.parametrize("loop", LOOPS)
 def test_a_joining_peer_reads_the_batch_of_the_run(train, loop):
-    first, joined = (train(loop, portion(0, 4), start=start, shuffle=True) for start in (0, 6))
+    first, joined = (train(loop, always((0, 8)), start=start, shuffle=True) for start in (0, 6))
     assert joined.seen == first.seen[6 * 8 :]
     assert joined.scheduler.last_epoch == 12
 
 
 @pytest.mark.parametrize("loop", LOOPS)
-@pytest.mark.parametrize("advance", [2, 3])
-def test_a_member_of_a_team_reads_the_batch_at_its_clock(train, loop, advance):
-    whole, member = (train(loop, portion(0, 4), advance=each, shuffle=True, epochs=8) for each in (1, advance))
-    steps = range(1, 32, advance)[2:]  # a plain loop skips nothing until it has watched its scheduler
-    expected = [row for step in steps for row in whole.seen[8 * step : 8 * step + 8]]
-    assert member.seen[24 : 24 + len(expected)] == expected
-    assert member.scheduler.last_epoch == 32
-
-
-@pytest.mark.parametrize("loop", LOOPS)
 def test_a_peer_returns_to_the_common_order(train, loop):
-    common = train(loop, portion(0, 4), shuffle=True).seen
-    own = train(loop, lambda step: None if 2 <= step < 6 else portion(0, 4)(step), shuffle=True).seen
+    common = train(loop, always((0, 8)), shuffle=True).seen
+    own = train(loop, lambda step: "whole" if 2 <= step < 6 else [(0, 8)], shuffle=True).seen
     assert [own[i : i + 8] == common[i : i + 8] for i in range(0, 96, 8)] == [True] * 2 + [False] * 4 + [True] * 6
 
 
 @pytest.mark.parametrize("loop", LOOPS)
 def test_whole_batches_follow_the_gain(train, loop):
-    job = train(loop, lambda step: None, advance=3, epochs=9)
+    job = train(loop, always("whole"), advance=3, epochs=9)
     assert len(job.messages) == 13
-    assert job.seen[:96] == list(range(32)) * 3
+    observed = 8 if loop in (flat, accelerated) else 0  # their first batch is the same at all peers
+    assert job.seen[observed:][:96] == list(range(32)) * 3
     assert job.scheduler.last_epoch == 36
 
 
@@ -227,29 +182,10 @@ def test_whole_batches_follow_the_gain(train, loop):
     ],
 )
 def test_a_loop_that_sharing_would_change_trains_whole_batches(train, caplog, loop, why):
-    job = train(loop, portion(0, 1, 2))
+    job = train(loop, always((0, 2)))
     assert job.seen == list(range(32)) * 3
     assert not any("batch" in body for body in job.messages[1:])
     assert caplog.text.count(why) == 1
-
-
-def cut_rows(rows, cut):
-    """Return the portions of two peers, and None for the script alone."""
-
-    def of_rows(first, count):
-        return lambda step: {"first": first, "count": count, "of": rows, "noise": 1.3, "rows": True}
-
-    return of_rows(0, cut), of_rows(cut, rows - cut), None
-
-
-@pytest.mark.parametrize(("count", "cut"), [(1, 1), (4, 3)])
-def test_a_loop_over_epochs_shares_rows_from_its_second_step(train, count, cut):
-    rows = 2 * count
-    a, b, alone = (
-        train(lambda job: accelerated(job, count, True), each, epochs=1, rows=2 * rows) for each in cut_rows(rows, cut)
-    )
-    assert a.seen + b.seen[rows:] == alone.seen
-    torch.testing.assert_close((cut * a.weights() + (rows - cut) * b.weights()) / rows, alone.weights())
 
 
 def by_rows(job):
@@ -261,14 +197,97 @@ def by_rows(job):
 
 
 @pytest.mark.parametrize(
-    ("loop", "rows", "cut"),
-    [(by_rows, 2, 1), (lambda job: fit(job, 1, True), 2, 1), (lambda job: fit(job, 4, True), 8, 3)],
+    ("loop", "tasks"),
+    [
+        (nested, [(6, 2), (0, 6)]),
+        (fit, [(6, 2), (0, 6)]),
+        (with_a_penalty, [(3, 1), (0, 3)]),
+        (by_rows, [(1, 1), (0, 1)]),
+        (with_one_backward_pass, [(0, 8)]),
+    ],
 )
-def test_rows_are_shared_on_request(train, loop, rows, cut):
-    a, b, alone = (train(loop, each, epochs=1, rows=rows) for each in cut_rows(rows, cut))
-    assert a.seen + b.seen == alone.seen
-    assert a.messages[0]["batch"]["splits"]
-    torch.testing.assert_close((cut * a.weights() + (rows - cut) * b.weights()) / rows, alone.weights())
+def test_a_backup_completes_the_batch(train, loop, tasks):
+    shared, alone = (train(loop, each, rows=35, clip=2) for each in (always(*tasks), None))
+    assert sorted(shared.seen) == sorted(alone.seen)
+    torch.testing.assert_close(shared.weights(), alone.weights())
+    assert shared.messages[-1]["batch"]["missed"] == 0
+
+
+@pytest.mark.parametrize("loop", [flat, accelerated])
+def test_a_loop_that_cannot_repeat_work_rescales_the_sum(train, loop):
+    shared, alone = (train(loop, each, sampler=[9] * 32, clip=2) for each in (always((2, 2), (0, 2)), None))
+    torch.testing.assert_close(shared.weights(), alone.weights())
+    assert shared.messages[-1]["batch"]["missed"] == 11 * 6
+
+
+class Buckets:
+    def __len__(self):
+        return 32
+
+    def __iter__(self):
+        return iter(random.sample(range(32), 32))
+
+
+@pytest.mark.parametrize("loop", [nested, fit])
+def test_a_sampler_that_uses_global_random_numbers_has_one_order(train, loop):
+    first, joined = (train(loop, always((0, 8)), start=start, sampler=Buckets()).seen for start in (0, 6))
+    assert joined == first[6 * 8 :]
+    assert first[:32] != first[32:64]
+
+
+def test_random_numbers_depend_on_the_micro_batch_and_not_on_the_peer(train):
+    def draws(job):
+        starling.wrap(job.optimizer, job)
+        job.drawn = {}
+        for step in starling.steps(2):
+            for i in starling.accumulate(2):
+                job.drawn[int(step), i] = torch.rand(()).item(), random.random()
+                job(torch.ones(1)).backward()
+            job.drawn[int(step)] = torch.rand(()).item(), random.random()
+            job.step()
+
+    a, b = (train(draws, always(*tasks)).drawn for tasks in ([(0, 2)], [(1, 1), (0, 1)]))
+    assert a == b
+    assert len(set(a.values())) == 6
+
+
+def test_lbfgs_takes_whole_batches(train, caplog):
+    def with_a_closure(job):
+        def closure():
+            optimizer.zero_grad()
+            losses = [job(torch.arange(8)[i::4]) / 4 for i in starling.accumulate(4)]
+            sum(losses).backward()
+            return sum(losses)
+
+        optimizer = starling.wrap(torch.optim.LBFGS(job.parameters(), 0.1, max_iter=3), job)
+        for _ in starling.steps(3):
+            optimizer.step(closure)
+
+    torch.testing.assert_close(*(train(with_a_closure, each).weights() for each in (always((0, 4)), None)))
+    assert caplog.text.count("more than once in an iteration") == 1
+
+
+def test_sam_takes_whole_batches(train, caplog):
+    def second_pass(job):
+        with torch.no_grad():
+            job.layer.bias += 0.01 * job.layer.bias.grad
+        job.layer.bias.square().sum().backward()
+
+    shared, alone = (train(lambda job: flat(job, each=second_pass), each) for each in (always((0, 2)), None))
+    assert torch.equal(shared.weights(), alone.weights())
+    assert caplog.text.count("needs a further gradient") == 1
+
+
+def test_a_later_loop_that_shares_nothing_has_the_gain(tmp_path, monkeypatch):
+    job, rates = Job(epochs=1), []
+    job.optimizer.register_step_pre_hook(lambda optimizer, *_: rates.append(optimizer.param_groups[0]["lr"]))
+    with clocked(tmp_path, monkeypatch, advance=3, attaches=2, tasks=always((0, 8))):
+        nested(job)
+        for _ in starling.steps(30):
+            job(torch.ones(1)).backward()
+            job.optimizer.step()
+    assert rates[:4] == pytest.approx([0.1 / n for n in (1, 2, 3, 4)])
+    assert rates[-1] == pytest.approx(3 * 0.1 / 5)
 
 
 def test_only_tensors_of_rows_are_divided():
@@ -288,7 +307,7 @@ def test_two_inner_loops_read_different_batches(train, caplog):
                 sum(map(job, starling.accumulate(4, job.loader))).backward()
             job.step()
 
-    assert train(twice, portion(0, 4)).seen == list(range(32))
+    assert train(twice, always((0, 8))).seen == list(range(32))
     assert "more than once in an iteration" in caplog.text
 
 
@@ -301,13 +320,13 @@ def test_inner_loops_over_two_loaders_are_not_shared(train, caplog):
                 sum(map(job, starling.accumulate(4, loader))).backward()
             job.step()
 
-    assert not any("batch" in body for body in train(twice, portion(0, 4)).messages)
+    assert not any("batch" in body for body in train(twice, always((0, 8))).messages)
     assert caplog.text.count("more than once in an iteration") == 1
 
 
 def test_a_later_loop_continues_with_the_unread_batches(tmp_path, monkeypatch):
     job = Job()
-    with clocked(tmp_path, monkeypatch, attaches=2, portions=portion(0, 4)):
+    with clocked(tmp_path, monkeypatch, attaches=2, tasks=always((0, 8))):
         starling.wrap(job.optimizer, job)
         for steps in 1, 3:
             for _ in starling.steps(steps):
@@ -319,7 +338,7 @@ def test_a_later_loop_continues_with_the_unread_batches(tmp_path, monkeypatch):
 def test_a_sampler_that_divides_the_data_keeps_its_part(train, caplog):
     sampler = torch.utils.data.DistributedSampler(range(32), num_replicas=2, rank=1)
     part = list(sampler)
-    assert train(nested, portion(0, 1), sampler=sampler).seen == part * 3
+    assert train(nested, always((0, 2)), sampler=sampler).seen == part * 3
     assert "its sampler divides the data" in caplog.text
 
 
@@ -327,20 +346,3 @@ def test_a_sampler_that_divides_the_data_keeps_its_part(train, caplog):
 def test_the_count_must_be_a_positive_integer(count):
     with pytest.raises(ValueError, match="pass the micro-batches of a step"):
         starling.accumulate(count)
-
-
-def test_real_peers_with_different_loops_end_with_one_model(tmp_path):
-    def script(loop):
-        job = Job(epochs=5)
-        loop(job)
-        return len(job.seen), job.weights()
-
-    a, b = (Host(tmp_path / name, "sooner", min_peers=2) for name in "ab")
-    a.start(lambda: script(nested))
-    b.start(lambda: script(fit), beside=a)
-    try:
-        (rows_a, model_a), (rows_b, model_b) = a.result(), b.result()
-    finally:
-        b.kill()
-    assert torch.equal(model_a, model_b)
-    assert rows_a + rows_b < 2 * 5 * 32

@@ -36,6 +36,7 @@ class TrainerClock:
         """Begin at the run's position."""
         clock = session.clock
         self._clock, self._overrides, self._args = clock, overrides, args
+        self._session = session
         self.gain = RateGain(session)
         self._scheduler = given["lr_scheduler"]
         self._per_epoch = 0  # unknown for a stream
@@ -107,7 +108,7 @@ class TrainerClock:
         """Return the run's step, or that of a checkpoint on the way, which then has the name that it has alone."""
         step, strategy = self._clock.step, self._args.save_strategy
         interval = state.save_steps if strategy == "steps" else self._per_epoch if strategy == "epoch" else 0
-        if not interval or step == self._clock.length or self._clock.portion:  # a shared batch depends on the step
+        if not interval or step == self._clock.length or self._session.shares:  # a shared batch depends on the step
             return step
         checkpoint = step - step % int(interval)
         return checkpoint if checkpoint >= state.global_step else step

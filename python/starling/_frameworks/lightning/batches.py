@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import copy
-import math
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import Any
 
-from ..._clock.portions import Batch
+import torch
+
 from ..._hooks import batches, fit_loop
-from ..._hooks.trainer import Overrides
+from ..._hooks.trainer import Overrides, overriding
 from ..._loops import sharing
+from ..._summing.sharing import SEVERAL_GRADIENTS, Sharing
+from ..._summing.step import Batch, Piece, SharedStep, Step
 from ...mesh import Mesh
 
 
@@ -34,16 +36,27 @@ class LightningBatches:
     This peer's own come first in a step. In place of the others, Lightning gets the last batch and its output again.
     """
 
-    def __init__(self, mesh: Mesh, trainer: Any, loader: Any, splits: bool) -> None:
+    def __init__(self, mesh: Mesh, trainer: Any, loader: Any, splits: bool, before: list[Any] | None) -> None:
+        """before holds the states of the global generators at the start of fit."""
         self._splits = splits
-        self._share = 1.0  # of the rows of the current micro-batch
-        self._clock = mesh.session.clock
         self._trainer = trainer
         self._loader = loader
-        self._reader = sharing.Reader(mesh, loader)
-        self._repeats = False  # the current micro-batch stands for another peer's
+        self._sharing = Sharing(mesh, loader, lambda: list(trainer.optimizers), before)
+        self._sharing.open()
+        parts = self._sharing.replica.parts
+        if scaler := getattr(trainer.precision_plugin, "scaler", None):
+            parts["scaler"] = scaler
+        for i, config in enumerate(trainer.lr_scheduler_configs):
+            if config.reduce_on_plateau:
+                parts[f"scheduler {i}"] = config.scheduler
+        self._reader = sharing.Reader(mesh, loader, self._sharing.order)
+        self._first = 0  # the index of the step's first micro-batch
+        self._left = 0  # of Lightning's micro-batches in the step, after the current one
+        self._piece: Piece | None = None  # None: the current micro-batch stands for another peer's
+        self._calls = 0  # of training_step for it
         self._output: Any = None  # of the last training_step
-        self._losses: list[Any] = []  # of this peer's micro-batches in the current step
+        self._losses: dict[int, Any] = {}  # of this peer's micro-batches in the step, by their numbers
+        self._loss_logs: dict[str, tuple[Any, Any]] = {}  # the further arguments with which the script logs its loss
         self._undo = batches.intercept(loader, lambda begin: self._epoch(begin) if trainer.training else begin())
         self._strategy = Overrides(trainer.strategy)
         self._strategy.wrap("training_step", self._train)
@@ -54,60 +67,99 @@ class LightningBatches:
         if self._undo:
             self._undo()
 
+    def after_backward(self) -> None:
+        """Sum the gradients after the last micro-batch at the latest, before a scaler checks them."""
+        if step := self._sharing.step:
+            step.end_work()
+            if not self._left:
+                step.finish()
+
     def _epoch(self, begin: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """Yield the batches at which Lightning's counters point. The clock may move those between two steps."""
         trainer = self._trainer
         while (first := fit_loop.batches(trainer)[0]) < trainer.num_training_batches:
             size = trainer.accumulate_grad_batches
-            count = min(size - first % size, trainer.num_training_batches - first)
-            layout = sharing.layout_of(self._loader, size, self._splits)
-            trained = sharing.trained_by(trainer.optimizers)
-            epoch, start = self._place(first, count)
-            batch = Batch(layout, self._clock.portion, count, epoch, trained)
-            self._clock.offer_batch(batch)
-            self._repeats = False
-            self._losses = []
-            for index in batch.own:
-                items = self._reader.take(begin, epoch, start + index)
-                if not items:
+            length = min(size - first % size, trainer.num_training_batches - first)
+            layout = sharing.layout_of(self._loader, size, self._splits)._replace(repeats=not self._splits)
+            for optimizer in trainer.optimizers:  # Lightning does so only after the first forward pass
+                optimizer.zero_grad()
+            step = self._sharing.begin(Batch(layout, int(trainer.global_step), trainer.current_epoch, length))
+            self._first = first
+            self._left = length
+            self._losses = {}
+            for piece, item in self._items(begin, step):
+                self._piece = piece
+                self._left -= 1
+                self._calls = 0
+                yield sharing.fresh(item)
+            if self._left:
+                return
+
+    def _items(self, begin: Callable[[], Iterator[Any]], step: Step) -> Iterator[tuple[Piece | None, Any]]:
+        items: list[Any] = []
+        while 0 < len(step.task) <= self._left:
+            for piece in step.task:
+                if not (items := self._reader.take(begin, step, self._first, piece)):
                     return
-                self._share = batch.share_of(index)
-                item = sharing.own_rows(items[0], batch, index)
-                yield copy.copy(item) if batch.divided else item  # a hook may remove entries
-            self._repeats = True
-            for _ in range(count - len(batch.own)):
-                yield copy.copy(item)
+                yield piece, items[0]
+            if step.task:
+                step.submit(repeats=step.batch.layout.repeats)
+        step.finish()
+        yield from [(None, items[0])] * self._left
 
-    def _place(self, first: int, count: int) -> tuple[int, int]:
-        """Return the epoch and first micro-batch of the run's step. Lightning stops short of it to log or validate."""
-        trainer = self._trainer
-        size, length = trainer.accumulate_grad_batches, trainer.num_training_batches
-        ahead = max(self._clock.step - int(trainer.global_step), 0)
-        epochs, start = divmod(first + ahead * size, math.ceil(length / size) * size)
-        if start + count > length:
-            return trainer.current_epoch, first
-        return trainer.current_epoch + epochs, start
-
-    def _train(self, train: Callable[..., Any], *args: Any, **options: Any) -> Any:
-        batch = self._clock.batch
-        if batch is None or not batch.divided:
-            return train(*args, **options)
-        if self._repeats:
-            return self._repeat()
-        batch.begin_work()
-        output = train(*args, **options)
-        if output is not None:
-            self._output = output
-            loss = output["loss"] if isinstance(output, Mapping) else output
-            self._losses.append(loss.detach())
-            if self._share < 1:  # the hooks still get the mean loss of a row
-                loss.register_hook(lambda gradient: gradient * self._share)
+    def _train(self, train: Callable[..., Any], item: Any, *index: int) -> Any:
+        step, piece = self._sharing.step, self._piece
+        self._calls += 1
+        if self._calls > 1:
+            self._sharing.decline(SEVERAL_GRADIENTS)
+        if not isinstance(step, SharedStep) or self._calls > 1:
+            return train(item, *index)
+        if piece is None:
+            output = self._repeat(step)
+        else:
+            output = self._train_piece(partial(train, item, *(self._first + piece.number for _ in index)), step, piece)
+        if not self._left:
+            self._log_losses([self._losses[i] for i in sorted(self._losses)] if piece else step.losses)
         return output
 
-    def _repeat(self) -> Any:
-        """Return the last output with the portion's mean loss, whose backward pass reaches no parameter."""
-        if not self._losses:
-            return None
-        loss: Any = sum(self._losses) / len(self._losses)
-        loss.requires_grad_()
+    def _train_piece(self, train: Callable[[], Any], step: SharedStep, piece: Piece) -> Any:
+        module = self._trainer.lightning_module
+        logs: list[Any] = []
+        step.begin_work(piece)
+        with overriding(
+            module, "log", lambda _, name, value, *args, **options: logs.append((name, value, args, options))
+        ):
+            output = train()
+        loss = output["loss"] if isinstance(output, Mapping) else output
+        for name, value, args, options in logs:
+            if loss is not None and _is_same(value, loss):
+                self._loss_logs[name] = args, options
+            else:
+                module.log(name, value, *args, **options)
+        if loss is not None:
+            self._output = output
+            self._losses[piece.number] = loss.detach()
+            step.record(piece, loss * piece.share)
+            if piece.share < 1:  # the hooks still get the mean loss of a row
+                loss.register_hook(lambda gradient: gradient * piece.share)
+        return output
+
+    def _log_losses(self, losses: list[Any]) -> None:
+        """Log the loss of each micro-batch, as training_step would on one machine."""
+        logs, self._loss_logs = self._loss_logs, {}
+        for name, (args, options) in logs.items():
+            for loss in losses:
+                self._trainer.lightning_module.log(name, loss, *args, **options)
+
+    def _repeat(self, step: SharedStep) -> Any:
+        """Return the last output with the mean loss of the other peers, whose backward pass reaches no parameter."""
+        rest = (sum(step.losses) - float(sum(self._losses.values()))) / (step.batch.length - len(self._losses))
+        loss = torch.tensor(rest, device=self._trainer.lightning_module.device, requires_grad=True)
         return {**self._output, "loss": loss} if isinstance(self._output, Mapping) else loss
+
+
+def _is_same(value: Any, loss: Any) -> bool:
+    """Report whether a logged value is the loss itself, detached or as a number."""
+    if isinstance(value, torch.Tensor):
+        return bool(value.data_ptr() == loss.data_ptr())
+    return isinstance(value, float) and value == loss.item() != 0

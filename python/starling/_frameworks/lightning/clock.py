@@ -39,6 +39,7 @@ class LightningClock:
         """Begin with the run's epoch. The batch follows before the first step, because Lightning resets that count."""
         clock = session.clock
         self._clock, self._trainer = clock, trainer
+        self._session = session
         self._gain = RateGain(session)
         self._batches = 0 if math.isinf(trainer.num_training_batches) else int(trainer.num_training_batches)
         self._begun = False
@@ -103,7 +104,7 @@ class LightningClock:
         if fit_loop.batches(self._trainer)[0] % self._trainer.accumulate_grad_batches:
             return
         behind = max(0, min(self._clock.step, self._clock.length - 1) - int(self._trainer.global_step))
-        if self._begun:
+        if self._begun and not self._session.shares:  # a shared batch depends on the step
             self._skip(self._first_with_work(behind))
         else:
             with rates.quietly():

@@ -1,0 +1,81 @@
+"""The logs of a Hugging Face Trainer, which a joining peer takes with the model. It may become the speaker."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ..._hooks.trainer import Overrides
+from ..._summing.step import SharedStep
+
+TOKENS = "_total_train_tokens"  # trl counts them in compute_loss
+OF_TRAINER = (TOKENS, "_total_loss_scalar", "_globalstep_last_logged", "_initial_global_step", "current_flos")
+OF_STATE = ("num_input_tokens_seen", "total_flos")
+
+
+class Logs:
+    """A part of the replica."""
+
+    def __init__(self, trainer: Any, overrides: Overrides) -> None:
+        self._trainer = trainer
+        self._loss = 0.0  # of the current step
+        self._unlogged: Any = 0.0  # the Trainer's sum of the losses before it
+        self._loaded: float | None = None  # the sum of both at another peer
+        self._tokens = 0  # before the step
+        self._task_tokens = 0
+        overrides.wrap("_maybe_log_save_evaluate", self._log)
+
+    def begin(self, step: SharedStep) -> None:
+        """Begin the work of a step."""
+        self._tokens = getattr(self._trainer, TOKENS, 0)
+        step.tally = self._tally
+
+    def count_tokens(self, counts: bool) -> None:
+        """Take the tokens of a piece from the trainer. They do not count if another piece has the same."""
+        if hasattr(self._trainer, TOKENS):
+            self._task_tokens += getattr(self._trainer, TOKENS) - self._tokens if counts else 0
+            setattr(self._trainer, TOKENS, self._tokens)
+
+    def _tally(self) -> list[float]:
+        tokens, self._task_tokens = self._task_tokens, 0
+        return [tokens]
+
+    def end(self, step: SharedStep) -> float:
+        """Give the trainer the tokens of the batch, and return its loss."""
+        if hasattr(self._trainer, TOKENS) and step.tallies:
+            tokens = self._tokens + round(step.tallies[0])
+            setattr(self._trainer, TOKENS, tokens)
+            getattr(self._trainer, "_metrics", {}).get("train", {})["num_tokens"] = [tokens]
+        self._loss = sum(step.losses)
+        return self._loss
+
+    def _log(self, log: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        total = args[0] if args else options["tr_loss"]
+        if self._loaded is not None:
+            total.fill_(self._loaded)
+            self._loaded = None
+            args = (total, None, *args[2:])[: len(args)]  # the norm of the gradient is unknown
+        result = log(*args, **options)
+        self._unlogged = total.clone()
+        return result
+
+    def _counters(self) -> list[tuple[Any, str]]:
+        owners = (self._trainer, OF_TRAINER), (self._trainer.state, OF_STATE)
+        return [(owner, name) for owner, names in owners for name in names if hasattr(owner, name)]
+
+    def state_dict(self) -> dict[str, Any]:
+        counters = {name: float(getattr(owner, name)) for owner, name in self._counters()}
+        history = [_numbers(entry) for entry in self._trainer.state.log_history]
+        return {**counters, "unlogged": float(self._unlogged) + self._loss, "history": history}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        self._trainer.state.log_history[:] = [_numbers(entry) for entry in state["history"]]
+        self._loaded = float(state["unlogged"])
+        for owner, name in self._counters():
+            if name in state:
+                value = float(state[name])
+                setattr(owner, name, int(value) if isinstance(getattr(owner, name), int) else value)
+
+
+def _numbers(entry: dict[str, Any]) -> dict[str, Any]:
+    return {str(name): value for name, value in entry.items() if isinstance(value, (int, float))}

@@ -1,0 +1,43 @@
+"""Calls a function when a backward pass has returned, because a plain loop clips its gradients right after that.
+
+The callbacks of autograd come too early under reentrant checkpointing, which runs one backward pass inside another.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .hook import Hook
+
+BACKWARD = Hook("follow the script's backward passes", "this peer does not share its batches")
+
+
+def follow(after: Callable[[], None]) -> Callable[[], None] | None:
+    """Call after behind each outermost backward pass. Return a function that undoes this, or None on failure."""
+    with BACKWARD.guard():
+        original = torch.autograd.backward
+        depth = 0
+
+        @functools.wraps(original)
+        def backward(*args: Any, **options: Any) -> None:
+            nonlocal depth
+            depth += 1
+            try:
+                original(*args, **options)
+            finally:
+                depth -= 1
+            if not depth:
+                after()
+
+        def undo() -> None:
+            if torch.autograd.backward is replacement:
+                torch.autograd.backward = original
+
+        replacement = torch.compiler.disable(backward) if hasattr(torch, "compiler") else backward
+        torch.autograd.backward = replacement
+        return undo
+    return None

@@ -1,0 +1,162 @@
+"""Makes a loader read the same batches at all peers, in any epoch and without having read the earlier ones.
+
+The order is the script's own, as long as only its loader draws random numbers between two passes.
+"""
+
+from __future__ import annotations
+
+import copy
+import random
+import zlib
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from itertools import chain, islice
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+
+from .._hooks import samplers
+from .._session.generators import Generators, global_states, seed_host, set_global_states
+from ..mesh import Mesh
+from . import portable, signature
+
+STATELESS = ("torch.", "accelerate.", "transformers.")  # the modules whose samplers depend only on seeds and the epoch
+
+
+class Start(NamedTuple):
+    """The states of the random generators before a pass."""
+
+    epoch: int
+    shared: list[Any]  # of the global ones
+    own: list[Any]  # of the loader's
+
+
+class Pass:
+    """An iterator with random numbers of its own. Swapping those is slow, so it reads many items at once."""
+
+    def __init__(self, generators: Generators, batches: Iterator[Any]) -> None:
+        self._generators = generators
+        self._batches = batches
+        self._states = global_states()
+
+    def take(self, skipped: int, count: int) -> list[Any]:
+        """Skip some micro-batches, and return the next ones."""
+        with self._generators.lending():
+            set_global_states(self._states)
+            taken = list(islice(self._batches, skipped, skipped + count))
+            self._states = global_states()
+        return taken
+
+
+class Order:
+    """The order of one loader, which may be None. It is a part of the replica, because scripts may have no seed."""
+
+    def __init__(self, mesh: Mesh, loader: Any, before: list[Any] | None) -> None:
+        """before holds the global states before the first pass, if a trainer has begun that already."""
+        self._generators = mesh.session.generators
+        self._loader = loader
+        seeds = samplers.generators_of(loader)
+        self._own = list(seeds)
+        own = [(each.manual_seed(seed) if before else each).get_state() for each, seed in seeds.items()]
+        self._set_origin(Start(0, self._generators.common_states(before), own))
+
+    def _set_origin(self, origin: Start) -> None:
+        self._origin = self._latest = origin
+        self._signatures: dict[int, list[float]] = {}
+        self.key = zlib.crc32(b"".join(portable.encode(self.state_dict())))  # equal at peers with the same order
+
+    def state_dict(self) -> dict[str, Any]:
+        of_python, (kind, words, *rest), of_torch = self._origin.shared
+        return {
+            "shared": [of_python, (kind, words.tolist(), *rest), torch.from_numpy(of_torch)],
+            "own": self._origin.own,
+        }
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        of_python, of_numpy, of_torch = state["shared"]
+        with self._drawing(Start(0, [of_python, of_numpy, of_torch.numpy()], state["own"])):  # this checks them
+            self._set_origin(self._now(0))
+
+    def read(self, begin: Callable[[], Iterator[Any]], epoch: int) -> Pass:
+        """Begin an epoch. begin starts a pass over the loader."""
+        start = self._start_of(epoch)
+        samplers.share_order(self._loader, epoch)
+        if self._is_persistent:  # only its first pass draws a seed for the workers, so that pass is not used
+            with self._drawing(self._origin), torch.no_grad():
+                samplers.start_workers(self._loader)
+        with self._generators.lending():
+            self._set(start)
+            if self._is_persistent:
+                self._seed_workers(epoch)
+            samplers.share_order(self._loader, epoch)
+            batches = islice(begin(), None)
+            batch = list(islice(batches, 1))
+            seed_host(f"{self.key} {epoch}")  # for the augmentation
+            return Pass(self._generators, chain(batch, batches))
+
+    def signature(self, epoch: int) -> list[float]:
+        """Describe the first samples of an epoch, for a comparison with other peers."""
+        if epoch not in self._signatures:
+            indexes: list[Any] = []
+            with self._drawing(self._start_of(epoch)), torch.no_grad():
+                with suppress(Exception):  # a sampler may be anything, and training must not fail here
+                    indexes = list(islice(chain.from_iterable(self._indexes(epoch)), signature.SAMPLES))
+                self._signatures = {epoch: signature.of_loader(self._loader, indexes)}
+        return self._signatures[epoch]
+
+    @property
+    def _is_persistent(self) -> bool:
+        return bool(getattr(self._loader, "persistent_workers", False))
+
+    def _start_of(self, epoch: int) -> Start:
+        """Draw the indexes of all earlier passes."""
+        if self._latest.epoch > epoch:
+            self._latest = self._origin
+        while self._latest.epoch < epoch and self._loader is not None:
+            last = self._latest
+            with self._drawing(last), torch.no_grad():
+                with suppress(Exception):  # as in signature
+                    deque(islice(self._indexes(last.epoch), len(self._loader) + 1), maxlen=0)
+                if random.getstate() == last.shared[0]:  # a data set may use what its sampler does not
+                    random.seed(random.getrandbits(32))
+                if all(map(np.array_equal, np.random.get_state(), last.shared[1])):
+                    np.random.seed(np.random.randint(1 << 31))
+                self._latest = self._now(last.epoch + 1)
+        return self._latest
+
+    def _indexes(self, epoch: int) -> Iterable[Any]:
+        """Return the batches of indexes that a pass would read, without changing a sampler that has a state."""
+        self._seed_workers(epoch)
+        if isinstance(self._loader.dataset, torch.utils.data.IterableDataset):
+            return ()
+        samplers.share_order(self._loader, epoch)
+        outermost, *inner = samplers.chain(self._loader)
+        if not all(type(each).__module__.startswith(STATELESS) for each in (outermost, *inner)):
+            outermost = copy.deepcopy(outermost, {id(each): each for each in (self._loader.dataset, *self._own)})
+        return zip(outermost) if self._loader.batch_sampler is None else chain(outermost)
+
+    def _seed_workers(self, epoch: int) -> None:
+        """Draw the number that a DataLoader draws before its indexes."""
+        if epoch == 0 or not self._is_persistent:
+            torch.empty((), dtype=torch.int64).random_(generator=getattr(self._loader, "generator", None))
+
+    def _now(self, epoch: int) -> Start:
+        return Start(epoch, global_states(), [each.get_state() for each in self._own])
+
+    def _set(self, start: Start) -> None:
+        set_global_states(start.shared)
+        for generator, state in zip(self._own, start.own):
+            generator.set_state(state)
+
+    @contextmanager
+    def _drawing(self, start: Start) -> Iterator[None]:
+        """Give all generators other states for a time."""
+        before = self._now(0)
+        with self._generators.lending():
+            try:
+                self._set(start)
+                yield
+            finally:
+                self._set(before)

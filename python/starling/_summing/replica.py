@@ -1,0 +1,149 @@
+"""What must be equal at all peers that share batches: the model, its optimizers, and the objects that follow them."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable
+from copy import deepcopy
+from typing import Any
+
+import torch
+
+from .._checks.watch import sampled
+from .._clock.rates import follows_loss
+from .._devices.settings import assign, is_tensor
+from ..mesh import Mesh
+
+PROBED_TENSORS = 8
+PROBED_VALUES = 8  # of each
+MIN_TOLERANCE = 1e-4
+SCHEDULED = ("lr", "initial_lr", "momentum", "betas")  # this peer's scheduler sets them as its loop skips ahead
+OF_THE_DEVICE = ("params", "fused", "foreach", "capturable")
+
+
+class Counts:
+    """A part of the mesh's state."""
+
+    def __init__(self, depth: int) -> None:
+        self.depth = depth  # the steps that the optimizers' state has been through, at any peer
+        self.missed = 0  # the parts that the sums have lacked
+
+    def state_dict(self) -> dict[str, int]:
+        return dict(vars(self))
+
+    def load_state_dict(self, state: dict[str, int]) -> None:
+        self.depth = int(state["depth"])
+        self.missed = max(int(state["missed"]), 0)
+
+
+class Replica:
+    """The replica of one loop."""
+
+    def __init__(self, mesh: Mesh, optimizers: Callable[[], list[Any]]) -> None:
+        self._mesh = mesh
+        self._all_optimizers = optimizers
+        model: Any = mesh.model
+        mixed = [(i, model._tensor(i)) for i, t in enumerate(model.tensors) if t.policy in ("average", "variance")]
+        self._buffers = [i for i, t in mixed if not isinstance(t, torch.nn.Parameter)]
+        self._copied = self._buffers + [i for i, t in enumerate(model.tensors) if t.policy == "maximum"]
+        own = {id(p) for p in mesh.session.watch.parts()}
+        trained = {id(p): p for each in optimizers() for p in _parameters_of(each) if p.requires_grad}
+        self.parameters = [t for _, t in mixed if isinstance(t, torch.nn.Parameter)]
+        self.parameters += [p for key, p in trained.items() if key not in own]
+        self.keeps_layers = bool(trained.keys() - set(map(id, self.parameters)))
+        self.counts = Counts(depth=int(any(getattr(each, "state", None) for each in optimizers())))
+        self.parts: dict[str, Any] = {"counts": self.counts}  # further objects with state_dict and load_state_dict
+
+    def buffers(self) -> list[Any]:
+        """Return the buffers that peers average."""
+        return [self._mesh.model.read(i) for i in self._buffers]
+
+    def has_scaler(self) -> bool:
+        """Report whether the script is known to scale its loss, so that overflows are normal."""
+        unregistered = self._mesh.session.unregistered
+        objects = [*self._followers().values(), *(unregistered.objects() if unregistered else ())]
+        return any(hasattr(each, "get_scale") for each in objects)
+
+    def probe(self) -> dict[str, Any]:
+        """Return a sample of the parameters, and the distance from another peer's that rounding explains."""
+        probed = self.parameters[:: len(self.parameters) // PROBED_TENSORS | 1][:PROBED_TENSORS]
+        samples = [sampled(p) for p in probed]
+        values = _on_host([s[:: len(s) // PROBED_VALUES + 1] for s in samples])
+        tolerance = max(MIN_TOLERANCE, *(torch.finfo(p.dtype).eps / 2 for p in probed))
+        return {"weights": values.nan_to_num(0, 0, 0).tolist(), "tolerance": tolerance}
+
+    def checksum(self) -> int:
+        """Return a checksum of some values of every parameter, and of the optimizers' tensors."""
+        states = [getattr(each, "state", {}).get(p, {}) for each in self._optimizers() for p in _parameters_of(each)]
+        moments = [t for state in states for t in state.values() if type(t) is torch.Tensor and not t.is_sparse]
+        return zlib.crc32(_on_host([sampled(t) for t in self.parameters + moments]).numpy().tobytes())
+
+    def state(self) -> dict[str, Any]:
+        """Return what another peer needs to continue from here."""
+        return {
+            "tensors": self._tensors(),
+            "optimizers": [(_kind(each), each.state_dict()) for each in self._optimizers()],
+            "parts": {name: part.state_dict() for name, part in self._followers().items()},
+        }
+
+    def load(self, state: dict[str, Any]) -> None:
+        """Take a result of state, without keeping its tensors. One of another model or optimizer changes nothing."""
+        tensors, optimizers = self._tensors(), self._optimizers()
+        if [t.shape for t in state["tensors"]] != [t.shape for t in tensors]:
+            raise ValueError("it has other tensors")
+        if [kind for kind, _ in state["optimizers"]] != [_kind(each) for each in optimizers]:
+            raise ValueError("it has another optimizer")
+        self._mesh.session.forget_copies()
+        for optimizer, (_, saved) in zip(optimizers, state["optimizers"]):
+            _load_optimizer(optimizer, deepcopy(saved))
+        for own, theirs in zip(tensors, state["tensors"]):
+            own.copy_(theirs)
+        for name, part in self._followers().items():
+            if name in state["parts"]:
+                part.load_state_dict(deepcopy(state["parts"][name]))
+
+    def _tensors(self) -> list[Any]:
+        return [*(p.data for p in self.parameters), *map(self._mesh.model.read, self._copied)]
+
+    def _optimizers(self) -> list[Any]:
+        """Return the optimizers without accelerate's wrappers, each once, and in the same order at all peers."""
+        inner = (each.optimizer if hasattr(each, "accelerator_state") else each for each in self._all_optimizers())
+        places = {id(p): i for i, p in enumerate(self.parameters)}
+        distinct = {id(each): each for each in inner}.values()
+        return sorted(distinct, key=lambda each: ([places.get(id(p), -1) for p in _parameters_of(each)], _kind(each)))
+
+    def _followers(self) -> dict[str, Any]:
+        """Return the other objects whose state travels. What else a script has registered may be this peer's own."""
+        unregistered = self._mesh.session.unregistered
+        registered = self._mesh.session.named_parts().items()
+        return {name: part for name, part in registered if part is unregistered or _follows_model(part)} | self.parts
+
+
+def _follows_model(part: Any) -> bool:
+    is_average = isinstance(part, torch.nn.Module) or hasattr(part, "shadow_params")
+    return is_average or hasattr(part, "get_scale") or follows_loss(part)
+
+
+def _parameters_of(optimizer: Any) -> list[Any]:
+    return [p for group in optimizer.param_groups for p in group["params"]]
+
+
+def _kind(optimizer: Any) -> str:
+    return f"{type(optimizer).__name__} {[len(group['params']) for group in optimizer.param_groups]}"
+
+
+def _on_host(samples: list[Any]) -> Any:
+    return torch.cat([s.to(samples[0].device, torch.float32) for s in samples]).cpu()
+
+
+def _load_optimizer(optimizer: Any, saved: dict[str, Any]) -> None:
+    """Load a state. The groups are a part of it, because Prodigy and Schedule-Free keep their sums there."""
+    for own, theirs in zip(optimizer.state_dict()["param_groups"], saved["param_groups"]):
+        kept = OF_THE_DEVICE + SCHEDULED if "initial_lr" in own else OF_THE_DEVICE
+        theirs.update({key: own[key] for key in kept if key in own})
+    before = list(optimizer.param_groups)
+    optimizer.load_state_dict(saved)
+    for old, group in zip(before, optimizer.param_groups):
+        for key in [key for key in old if is_tensor(old[key]) and key in group]:  # it must stay on its device
+            loaded, group[key] = group[key], old[key]
+            assign(group, key, loaded)

@@ -1,0 +1,202 @@
+"""One loop's part in sharing batches. The loop calls begin for each step, and the session does the rest."""
+
+from __future__ import annotations
+
+import logging
+import zlib
+from collections.abc import Callable
+from functools import cached_property
+from typing import Any
+
+from ..mesh import Mesh
+from . import portable
+from .channel import Channel
+from .gradients import Vector
+from .order import Order
+from .replica import Replica
+from .step import Batch, SharedStep, Step
+
+log = logging.getLogger("starling")
+
+SEVERAL_GRADIENTS = "it needs a further gradient after it has changed its parameters in a step"
+PART = "shared steps"  # of the mesh's state
+
+
+def decline(mesh: Mesh, why: str) -> None:
+    """Tell the user of an obstacle, if the run would otherwise share batches."""
+    if mesh.session.clock.reading.sharing:
+        log.warning("this peer does not share its batches: %s", why)
+
+
+class Sharing:
+    """The conversation with the agent about the steps of one loop over one loader, which may be None."""
+
+    def __init__(
+        self, mesh: Mesh, loader: Any, optimizers: Callable[[], list[Any]], before: list[Any] | None = None
+    ) -> None:
+        """before is as for Order."""
+        self._mesh = mesh
+        self._session = mesh.session
+        self._channel = Channel(mesh.session.address)
+        self.has_loader = loader is not None
+        self._optimizers = optimizers
+        self.order = Order(mesh, loader, before)
+        self.step: Step | None = None  # until its turn
+        self.common = False  # the latest step has read the script's batch
+        self.offers = mesh.session.clock.reading.sharing
+        self._vector: Vector | None = None
+        self._continues = False  # the replica is as the agent's last instruction has left it
+        self._copy: dict[str, Any] | None = None  # an instruction to load a state, until the loop has reached its step
+
+    def open(self) -> None:
+        """Prepare to share the loop's batches, unless it has declined."""
+        mesh = self._mesh
+        if not self.offers:
+            return
+        if not mesh.session.clock.reading.sums:
+            self.decline("its agent does not sum gradients, so upgrade starling")
+        elif self.replica.keeps_layers:
+            self.decline("it trains parameters that stay at this peer")
+        elif earlier := mesh.session.named_parts().get(PART):
+            self.replica.counts.load_state_dict(earlier.state_dict())
+        if self.offers and hasattr(mesh.state, "add"):
+            mesh.state.add(**{PART: self.replica.counts})
+
+    @cached_property
+    def replica(self) -> Replica:
+        """The state that peers have in common. A model of several processes has none."""
+        replica = Replica(self._mesh, self._optimizers)
+        replica.parts["order"] = self.order
+        return replica
+
+    def decline(self, why: str) -> None:
+        """Take whole batches from the next step on."""
+        if self.offers:
+            decline(self._mesh, why)
+        self.offers = False
+
+    def begin(self, batch: Batch, whole: bool = False) -> Step:
+        """Begin a step. With whole, every peer trains all of the script's batch, with the same random numbers."""
+        session, clock = self._session, self._session.clock
+        is_attached = self._mesh.connection.attached and not session.stopped and not clock.reading.finished
+        self._continues &= not isinstance(self.step, SharedStep) or self.step.answer["action"] == "apply"
+        self._keep_copy()
+        if self._copy and self._copy["head"]["step"] <= clock.origin + batch.number:
+            self._copy = None
+        if not self.offers or not clock.skips or clock.unit.run:
+            self.close()
+            step = Step(batch, common=False, offered=False)
+        elif not is_attached:
+            self.close()
+            step = Step(batch, common=self.common)
+        elif whole and not self._copy:
+            self._continues = False
+            session.generators.seed(self._seed(batch))
+            step = Step(batch, common=True)
+        else:
+            step = self._offer(batch)
+        if self.common and not step.common:
+            session.generators.seed(f"{self._seed(batch)} {self._mesh.peer}")
+        session.sharing = self
+        self.step = step
+        self.common = step.common
+        return step
+
+    def _seed(self, batch: Batch) -> str:
+        return f"{self.order.key} {self._session.clock.origin + batch.number}"
+
+    def _offer(self, batch: Batch) -> Step:
+        if self._vector is None or self._vector.parts != batch.layout.parts:
+            self._vector = Vector(self.replica.parameters, self.replica.buffers(), batch.layout.parts)
+        answer = self._copy or self._ask(batch, self._vector, self._continues)
+        if answer["action"] == "describe":
+            self._continues = False
+            answer = self._ask(batch, self._vector, probes=True)
+        self._continues = answer["action"] not in ("whole", "alone")
+        if answer.get("own_data") and self._session.coverage is not None:
+            self._session.coverage.separate()
+        if not self._continues:
+            return Step(batch, common=answer["action"] == "alone")
+        step = SharedStep(batch, self._session, self._channel, self.replica, self._vector)
+        step.begin(answer, self._seed(batch))
+        return step
+
+    def _ask(self, batch: Batch, vector: Vector, probes: bool) -> dict[str, Any]:
+        """Without a probe, the answer is no sum, and nothing waits for a device."""
+        clock = self._session.clock
+        course = {"size": vector.size, "total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
+        fields: dict[str, Any] = {
+            "offer": {**batch.layout._asdict(), **course},
+            "step": clock.origin + batch.number,
+            "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
+            "depth": self.replica.counts.depth,
+        }
+        if probes:
+            this_pass = zlib.crc32(f"{self.order.key} {clock.origin} {batch.epoch}".encode())
+            fields["probe"] = {**self.replica.probe(), "data": self.order.signature(batch.epoch), "pass": this_pass}
+        if probes and not self._continues:
+            fields["origin"] = self.replica.checksum() << 32 | self.order.key | 1
+        with self._session.slowdown.waiting():
+            return self._channel.ask("begin", b"", vector.memory if probes else None, **fields)
+
+    def _keep_copy(self) -> None:
+        if isinstance(self.step, SharedStep) and self.step.answer["action"] == "load":
+            self._copy = self.step.answer
+
+    # The session calls these.
+
+    @property
+    def divided(self) -> bool:
+        """Whether other peers have a part in the current step."""
+        return isinstance(self.step, SharedStep)
+
+    def before_optimizer(self) -> None:
+        """Complete the gradient, if the loop has had no earlier occasion."""
+        if self.step is not None:
+            self.step.finish()
+
+    def before_turn(self) -> dict[str, Any]:
+        """Give or take the state, as all peers do at this point of their loops. Return fields for the message."""
+        self.before_optimizer()
+        self._keep_copy()
+        step, self.step = self.step, None
+        if step is None and self._session.clock.stride:  # the script has trained on something else
+            self.common = self._continues = False
+        if step is None or not step.offered:
+            return {}
+        counts = self.replica.counts
+        counts.depth += 1
+        position = self._session.clock.origin + step.batch.number + 1 if step.common else 0
+        if isinstance(step, SharedStep):
+            head = step.answer.get("head")
+            self._continues = head is not None and self._pass_state(step.answer)
+            position = 0
+            if head and self._continues:
+                position = head["step"]
+                counts.depth = head["depth"]
+        if not self.offers:
+            self.close()
+            return {}
+        return {"batch": {**step.batch.layout._asdict(), "sums": True, "position": position, "missed": counts.missed}}
+
+    def _pass_state(self, answer: dict[str, Any]) -> bool:
+        try:
+            if answer.get("give"):
+                self._channel.give(portable.encode(self.replica.state()))
+            elif answer["action"] == "load":
+                self.replica.load(portable.decode(answer["state"]))
+                self._session.watch.mark()
+        except Exception as error:  # noqa: BLE001 (each optimizer has its own)
+            self.decline(f"the optimizer's state cannot pass between peers, because {str(error)[:200]}")
+            return False
+        return True
+
+    def after_change(self) -> None:
+        """Take note that the agent has changed the parameters."""
+        self._continues = False
+        self._copy = None
+
+    def close(self) -> None:
+        """Take this peer out of the coming sums, until the next step begins."""
+        self.after_change()
+        self._channel.close()

@@ -1,0 +1,86 @@
+"""A few numbers by which peers tell whether they read the same samples."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from itertools import islice, zip_longest
+from numbers import Real
+from typing import Any
+
+import numpy as np
+import torch
+
+from .._session.generators import seed_host
+
+SAMPLES = 16
+FIELDS = 8  # of a sample
+VALUES = 1024  # of a field
+UNKNOWN = 0.0
+
+
+def of_loader(loader: Any, indexes: list[Any]) -> list[float]:
+    """Describe the data set of a loader, which may be None.
+
+    If workers read it, so does one here. A file that this process opened would be shared by all later workers.
+    """
+    dataset = getattr(loader, "dataset", None)
+    if indexes and getattr(loader, "num_workers", 0):
+        with suppress(Exception):  # as below
+            options: Any = {"num_workers": 1, "multiprocessing_context": loader.multiprocessing_context}
+            tasks: Any = [indexes]
+            (numbers,) = torch.utils.data.DataLoader(tasks, batch_size=None, collate_fn=partial(of, dataset), **options)
+            return list(numbers)
+        return []
+    return of(dataset, indexes)
+
+
+def of(dataset: Any, indexes: list[Any]) -> list[float]:
+    """Describe the length of a data set, and each field of some samples. It changes the global generators.
+
+    The samples are read twice with one seed. A field that differs then has an augmentation that peers cannot repeat.
+    """
+    numbers: list[float] = []
+    with suppress(Exception):  # a data set may be anything, and training must not fail here
+        numbers += _exactly(len(dataset))
+        numbers += _exactly(np.array(indexes, np.int64).tolist()) if indexes else []
+        for first, second in zip(_fields(dataset, indexes), _fields(dataset, indexes)):
+            numbers += _sums(first) if first == second else [UNKNOWN] * 2
+    return numbers
+
+
+def _exactly(value: Any) -> list[float]:
+    """Return numbers that differ by more than the agent's tolerance if the value does."""
+    return [1.0 + byte for byte in zlib.crc32(ascii(value).encode()).to_bytes(4, "little")]
+
+
+def _fields(dataset: Any, indexes: list[Any]) -> list[tuple[float, ...]]:
+    seed_host("signature")
+    return list(zip_longest(*(list(islice(_leaves(dataset[i]), FIELDS)) for i in indexes), fillvalue=0.0))
+
+
+def _leaves(value: Any) -> Iterator[float]:
+    """Yield a number that is not negative for each field. A path counts without its folder, which hosts may vary."""
+    if isinstance(value, Mapping):
+        value = tuple(value[key] for key in sorted(value, key=str))
+    if isinstance(value, torch.Tensor):
+        value = value.detach().cpu().float().numpy()
+    if isinstance(value, str):
+        yield _exactly(value.rpartition("/")[2] if value.startswith("/") else value)[0]
+    elif isinstance(value, tuple) or isinstance(value, list) and not all(isinstance(each, Real) for each in value):
+        for each in value:
+            yield from _leaves(each)
+    elif (array := np.asarray(value)).dtype.kind in "biuf":
+        values = array.ravel()[:: array.size // VALUES | 1].astype(np.float64)
+        yield float(np.abs(np.nan_to_num(values, posinf=0, neginf=0)) @ _weights(len(values)))
+
+
+def _weights(count: int) -> Any:
+    return (np.arange(1, count + 1) * 0.618034 % 1) ** 4
+
+
+def _sums(field: tuple[float, ...]) -> list[float]:
+    """Return two sums of positive terms, whose relative error is therefore that of the samples."""
+    return [float(np.clip(np.dot(each, _weights(len(each))), 1e-30, 1e30)) for each in (field, field[::-1])]

@@ -1,0 +1,228 @@
+"""What this peer trains in one step."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+import torch
+
+from .._clock import slowdown
+from .._session.session import Session
+from .channel import Channel
+from .gradients import Vector
+from .replica import Replica
+
+
+class Layout(NamedTuple):
+    """The full batch of a loop's step, and what the loop can do with it."""
+
+    micro_batches: int
+    rows: int = 0  # in all of them; 0 if unknown
+    splits: bool = False  # it can train some of the rows of a micro-batch
+    eager: bool = True  # it must train something in every step
+    repeats: bool = True  # it can train the part of a late peer after its own
+
+    @property
+    def parts(self) -> int:
+        """The units in which the agent counts."""
+        return self.rows or self.micro_batches
+
+    @property
+    def grain(self) -> int:
+        """The parts in a micro-batch."""
+        return self.parts // self.micro_batches
+
+
+class Batch(NamedTuple):
+    """The batch of one step."""
+
+    layout: Layout
+    number: int  # of the step in its loop
+    epoch: int
+    length: int  # its micro-batches; the last batch of an epoch may be short
+    settled: int = 0  # the step from which a joining peer's loop knows its learning rate
+
+
+class Piece(NamedTuple):
+    """Some of the parts of one micro-batch."""
+
+    number: int  # of the micro-batch in its step
+    parts: range
+    of: int
+
+    @property
+    def share(self) -> float:
+        """The factor on a loss that is a mean over its rows."""
+        return len(self.parts) / self.of
+
+
+def pieces_of(batch: Batch, first: int, count: int) -> list[Piece]:
+    """Return the pieces in a range of parts, as far as the batch has them."""
+    grain = batch.layout.grain
+    cuts = ((i, range(max(first - i * grain, 0), min(first + count - i * grain, grain))) for i in range(batch.length))
+    return [Piece(i, parts, grain) for i, parts in cuts if parts]
+
+
+class Step:
+    """A step in which this peer trains a whole batch.
+
+    A loop trains the pieces of task, each between begin_work and end_work, and calls submit. It repeats that while
+    there is a task. The parameters then have the gradient of the batch.
+    """
+
+    def __init__(self, batch: Batch, common: bool, offered: bool = True) -> None:
+        self.batch = batch
+        self.common = common  # the batch is the script's own, and not one in this peer's order
+        self.offered = offered
+        self.task = pieces_of(batch, 0, batch.layout.parts)
+
+    def pieces(self) -> Iterator[Piece]:
+        """Yield the pieces of all tasks, for a loop that has its micro-batches at hand."""
+        while self.task:
+            for piece in self.task:
+                self.begin_work(piece)
+                yield piece
+                self.end_work()
+            self.submit(repeats=True)
+
+    def begin_work(self, piece: Piece) -> None:
+        """Prepare for the forward pass of a piece."""
+
+    def end_work(self) -> None:
+        """Note that its backward pass is over."""
+
+    def submit(self, repeats: bool) -> None:
+        """End the task, and wait for the next one or for the sum. There is no further task unless repeats is set."""
+        self.task = []
+
+    def finish(self) -> None:
+        """Submit the last task, if that is still due."""
+        if self.task:
+            self.submit(repeats=False)
+
+
+class SharedStep(Step):
+    """A step whose gradient is a sum over peers."""
+
+    def __init__(self, batch: Batch, session: Session, channel: Channel, replica: Replica, vector: Vector) -> None:
+        super().__init__(batch, common=True)
+        self._session = session
+        self._channel = channel
+        self._replica = replica
+        self._vector = vector
+        self._earlier = [p.grad for p in vector.parameters]  # they count once, with the first part of the batch
+        self._buffers = [b.clone() for b in replica.buffers()]
+        self._began: float | None = None
+        self.answer: dict[str, Any] = {}  # the agent's last instruction
+        self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
+        self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
+        self.tallies: list[float] = []  # their sums, if there is a sum
+        self._begin_task([])
+
+    def begin(self, answer: dict[str, Any], seed: str) -> None:
+        """Carry out the first instruction. seed is the same at all peers."""
+        self._seed = seed
+        self._follow(answer, must_train=self.batch.layout.eager)
+
+    def begin_work(self, piece: Piece) -> None:
+        self._session.generators.seed(f"{self._seed} {self._place(piece)}")
+        if self._left:  # or else the loop only needs something to do, and the result is discarded
+            self._left -= 1
+            self._parts += len(piece.parts)
+        self._began = time.perf_counter()
+
+    def end_work(self) -> None:
+        if self._began is None:
+            return
+        if not self._left:  # waits for the device, as the copy of the gradients would
+            self._vector.parameters[0].detach().flatten()[:1].cpu()
+        self._work += time.perf_counter() - self._began
+        self._began = None
+
+    def record(self, piece: Piece, loss: Any) -> None:
+        """Add the loss of a piece to those that the peers sum."""
+        if self._parts:
+            self._losses.append((self._place(piece), loss.detach()))
+
+    def submit(self, repeats: bool) -> None:
+        self.end_work()
+        self._follow(self._send(repeats) if self.answer["action"] == "train" else self.answer)
+
+    def _place(self, piece: Piece) -> int:
+        return piece.number * piece.of + piece.parts.start
+
+    def _follow(self, answer: dict[str, Any], must_train: bool = False) -> None:
+        self.answer = answer
+        trains = answer["action"] == "train"
+        self.task = []
+        if trains:
+            self._begin_task(pieces_of(self.batch, **answer["task"]))
+        if self.task:
+            return
+        if trains and self.batch.layout.repeats:  # a short batch lacks that range
+            self._follow(self._send(repeats=True), must_train)
+        elif must_train:
+            self.task = pieces_of(self.batch, 0, self.batch.layout.grain)
+        else:
+            self._conclude()
+
+    def _begin_task(self, pieces: list[Piece]) -> None:
+        self.task = pieces
+        self._left = len(pieces)
+        self._parts = 0  # of the pieces that have begun
+        self._work = 0.0
+        self._losses: list[tuple[int, Any]] = []
+        is_first = bool(pieces) and self._place(pieces[0]) == 0
+        for p, earlier in zip(self._vector.parameters, self._earlier):
+            p.grad = earlier.clone() if is_first and earlier is not None else None
+
+    def _send(self, repeats: bool) -> dict[str, Any]:
+        vector, sections = self._vector, self._vector.sections
+        vector.clear_figures()
+        if self._parts:
+            vector.take_gradients()
+        else:
+            sections.gradients.zero_()
+        vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
+        sections.trained[0] = self._parts
+        for place, loss in self._losses:
+            sections.losses[place] = float(loss)
+        for i, figure in enumerate(self.tally()):
+            sections.tallies[i] = figure if self._parts else 0
+        # Where no peer can repeat the task, an overflow must reach all scalers.
+        is_suspect = not vector.is_finite() and (self.batch.layout.repeats or not self._replica.has_scaler())
+        is_timed = self._parts == self.answer["task"]["count"] and not self._left
+        work = round(1e9 * self._work * slowdown.factor()) if is_timed else 0
+        fields = {"work": work, "faulty": is_suspect or self._left > 0, "repeats": repeats}
+        with self._session.slowdown.waiting():
+            return self._channel.ask("submit", vector.memory, vector.memory, **fields)
+
+    def _conclude(self) -> None:
+        """Give the parameters their gradients. From here on, all peers draw the same random numbers."""
+        self._session.generators.seed(self._seed)
+        self._earlier = []
+        vector, grain = self._vector, self.batch.layout.grain
+        trained, parts = self._parts, self.batch.length * grain
+        if self.answer["action"] == "apply":
+            vector.give_gradients()
+            vector.give_buffers(self._replica.buffers())
+            trained = round(float(vector.sections.trained))
+            self.losses = vector.sections.losses[:parts].view(-1, grain).sum(1).tolist()
+            self.tallies = vector.sections.tallies.tolist()
+            self._replica.counts.missed += parts - trained
+        else:
+            for place, loss in self._losses:
+                self.losses[place // grain] += float(loss)
+        if 0 < trained < parts:
+            self._rescale(parts / trained)
+        if all(p.grad is None for p in vector.parameters) and self._replica.has_scaler():  # it insists on a gradient
+            for p in vector.parameters:
+                p.grad = torch.zeros_like(p) if p.requires_grad else None
+
+    def _rescale(self, factor: float) -> None:
+        self.losses = [loss * factor for loss in self.losses]
+        for p in self._vector.parameters:
+            if p.grad is not None:
+                p.grad.mul_(factor)
