@@ -65,7 +65,7 @@ func (p Portion) Among(parts int) Portion {
 	return Portion{First: first, Count: max(end-first, 1), Of: parts}
 }
 
-// CostOf returns the cost that a step on this portion implies. work is as in Course.
+// CostOf returns the cost that a step on this portion implies. work is the time of its passes, or 0.
 func (p Portion) CostOf(took, work Duration) Cost {
 	if work <= 0 || work > took {
 		work = took
@@ -73,7 +73,7 @@ func (p Portion) CostOf(took, work Duration) Cost {
 	return Cost{Fixed: took - work, Work: work.Times(1 / p.Fraction())}
 }
 
-// Contribution describes the last step in an Estimate or a status. It is zero unless the sender offers to share.
+// Contribution describes the last step in an Estimate or a status. Only agents of release 0.4.0 send one.
 type Contribution struct {
 	Portion // zero if the sender has trained a batch of its own
 	Layout  Layout
@@ -85,27 +85,18 @@ type Contribution struct {
 	Span int
 }
 
-// Division says how the peers divide the batch of one step.
+// Division says how the peers have divided the batch of one step.
 type Division struct {
-	// Portion is this peer's. If it is zero, the peer trains whole batches in an order of its own.
+	// Portion has the number of parts as Of, which is 0 if each peer trains whole batches in an order of its own.
 	Portion
-	// Opening replaces Portion in a peer's first step, before its Layout is known. The recipe gives the whole batch,
-	// and package lifecycle divides it when the peers begin. See For.
-	Opening Portion
+	Opening Portion // unused
 	// Rows says that the parts are rows. Otherwise each is one or more whole micro-batches.
 	Rows bool
-	// Noise is the norm of the portion's gradient over that of the whole batch. A trainer divides its gradient by Noise,
-	// and multiplies its learning rate by it. Package lifecycle sets it.
-	Noise float64
-	// From is the least position at which the step begins. Recipe trickle sets it, because a late peer must read the
-	// batch of the others before its model has reached them.
-	From float64
-	// Inexact says that the model is not the average of all peers' last steps on one batch.
-	Inexact bool
 
-	// If there are more peers than parts, they form Teams, and each team trains a whole batch. The step covers Span
-	// steps of the script with a gain of Span, and this peer's portion is of the one at Offset.
-	// Offset < Span <= Teams, unless all are 0.
+	// These are unused, and remain for programs that were written against release 0.4.0.
+	Noise               float64
+	From                float64
+	Inexact             bool
 	Teams, Span, Offset int
 
 	Peers       int // that have a portion

@@ -151,6 +151,7 @@ type Batch struct {
 }
 
 // Portion is the range of the next batch that a client trains: Count of its Of equal parts, from index First on.
+// Only agents of release 0.4.0 send one.
 type Portion struct {
 	First int `json:"first"`
 	Count int `json:"count"`

@@ -27,7 +27,7 @@ def of_loader(loader: Any, indexes: list[Any]) -> list[float]:
     If workers read it, so does one here. A file that this process opened would be shared by all later workers.
     """
     dataset = getattr(loader, "dataset", None)
-    if indexes and getattr(loader, "num_workers", 0):
+    if indexes and getattr(loader, "num_workers", 0) > 0:
         with suppress(Exception):  # as below
             options: Any = {"num_workers": 1, "multiprocessing_context": loader.multiprocessing_context}
             tasks: Any = [indexes]
