@@ -19,6 +19,7 @@ SEARCH = Hook(
     "search the project's source",
     "layers that the script unfreezes need the policy average, and a script with edits may need --no-attach",
 )
+STARTUP = ("sitecustomize", "_starling_")  # the modules of _startup, which have no package
 MAX_FILES = 500
 MAX_BYTES = 1 << 20  # of each
 IMPORT = re.compile(r"^[ \t]*(?:from +\.*([\w.]*) +)?import +\(?\s*([\w., ]+)|\s-m +([\w.]+)", re.MULTILINE)
@@ -45,7 +46,7 @@ def _loaded() -> Iterator[Path]:
     for name, module in list(sys.modules.items()):
         with suppress(AttributeError, KeyError, TypeError):  # a lazy module would load on getattr
             file = object.__getattribute__(module, "__dict__")["__file__"]
-            if file.endswith(".py") and not LIBRARY.search(file) and not is_ours(name) and name != "sitecustomize":
+            if file.endswith(".py") and not LIBRARY.search(file) and not is_ours(name) and not name.startswith(STARTUP):
                 yield Path(file)
 
 
