@@ -113,6 +113,9 @@ func graphID(t Topology) string {
 		return fmt.Sprintf("%s/%08x", t.Graph, h.Sum32())
 	}
 	parts := []string{string(t.Graph)}
+	if t.Graph == "auto" {
+		parts[0] = wire.GraphAuto
+	}
 	for _, p := range []setting{
 		{"degree", t.Degree, t.Degree != 0},
 		{"clusters", t.Clusters, t.Clusters != 0},

@@ -27,6 +27,7 @@ var generators = []struct {
 	{"full", func(s Spec) int { return s.N * (s.N - 1) / 2 }, full},
 	{"star", func(s Spec) int { return s.N }, star},
 	{"exponential", func(s Spec) int { return s.N * bits.Len(uint(s.N)) }, exponential},
+	{"auto", func(s Spec) int { return s.N * max(bits.Len(uint(s.N)), maxAutoFull/2) }, auto},
 	{"circulant", lattice, circulant},
 	{"random-regular", lattice, randomRegular},
 	{"clusters", clustersEdges, clusters},

@@ -39,6 +39,15 @@ func TestSmallGraphsAreKnown(t *testing.T) {
 	}
 }
 
+func TestAutoIsFullUpTo16Peers(t *testing.T) {
+	t.Parallel()
+	for n, kind := range map[int]string{6: "full", 16: "full", 17: "exponential"} {
+		if edges(generate(t, topology.Spec{Graph: "auto", N: n})) != edges(generate(t, topology.Spec{Graph: kind, N: n})) {
+			t.Errorf("auto of %d peers differs from %s", n, kind)
+		}
+	}
+}
+
 func TestOneTwoAndThreePeers(t *testing.T) {
 	t.Parallel()
 	for _, kind := range topology.Kinds() {
@@ -144,7 +153,7 @@ func TestRefusedSpecsSayWhatToDo(t *testing.T) {
 		spec topology.Spec
 		want string
 	}{
-		{topology.Spec{Graph: "rings", N: 4}, `graph "rings" is not one of ring, torus, full, star, exponential, ` +
+		{topology.Spec{Graph: "rings", N: 4}, `graph "rings" is not one of ring, torus, full, star, exponential, auto, ` +
 			`circulant, random-regular, clusters, small-world, edges, file`},
 		{topology.Spec{Graph: "ring"}, "graph ring of 0 peers: give 1 to 1000000 peers"},
 		{topology.Spec{Graph: "ring", N: 1_000_001}, "graph ring of 1000001 peers: give 1 to 1000000 peers"},

@@ -18,6 +18,17 @@ func exponential(s Spec) (*Graph, error) {
 	return byOffsets(s.N, offsets), nil
 }
 
+// maxAutoFull is the most peers that auto joins fully.
+const maxAutoFull = 16
+
+// auto is full for few peers, which can share batches only if all are neighbours, and otherwise exponential.
+func auto(s Spec) (*Graph, error) {
+	if s.N <= maxAutoFull {
+		return full(s)
+	}
+	return exponential(s)
+}
+
 // circulant joins i with i +- 1 to i +- degree/2.
 func circulant(s Spec) (*Graph, error) {
 	degree, err := s.evenDegree()

@@ -2,7 +2,7 @@ package topology
 
 // Spec names a graph: a generator with its parameters, or edges given in place.
 type Spec struct {
-	// Graph is one of Kinds(): ring, torus, full, star, exponential, random-regular, clusters,
+	// Graph is one of Kinds(): ring, torus, full, star, exponential, auto, random-regular, clusters,
 	// small-world, circulant, or "file" (the caller reads File first).
 	Graph string `yaml:"graph" json:"graph"`
 	// N is the number of peers.

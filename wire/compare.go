@@ -117,6 +117,9 @@ func compareInitial(mine, theirs Hello) *Refuse {
 // when it refuses the hello, so the value includes the advice.
 const RecipeTrickle = "trickle" + upgradeAdvice
 
+// GraphAuto does the same for the graph auto.
+const GraphAuto = "auto" + upgradeAdvice
+
 const upgradeAdvice = "[upgrade-starling-on-this-machine-to-use-it]"
 
 func hasRecipe(h Hello, name string) bool {
@@ -137,6 +140,7 @@ func compareRecipe(mine, theirs Hello) *Refuse {
 			"both the same train.compress and train.recipe", theirs.Name)
 	}
 	differs := cmp.Or(Differences(mine.Recipe, theirs.Recipe), fmt.Sprintf("recipe %q", theirs.Recipe))
+	differs = strings.ReplaceAll(differs, GraphAuto, "auto")
 	return NewRefuse(CodeRecipe, "%s has %s: give both the same", theirs.Name, differs)
 }
 

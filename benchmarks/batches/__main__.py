@@ -69,7 +69,7 @@ def run_peers(job: str, seed: int, arm: Arm, pace: float, options: argparse.Name
     scripts = [script(job, seed, pace / speed) for speed in arm.speeds]
     if arm.killed:
         scripts[-1] = script(job, seed, pace / arm.speeds[-1], "killed")
-    settings = ["train.goal=sooner", f"train.min_peers={len(scripts)}", "topology.graph=full"]
+    settings = ["train.goal=sooner", f"train.min_peers={len(scripts)}"]
     settings += ["observe.events.level=window", *agents.link_limits(arm.mbit), *options.set]
     with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts, arm.delay) as started:
         survivors = started[:-1] if arm.killed else started

@@ -73,7 +73,7 @@ def together(workload: str, seed: int, arm: Arm, options: argparse.Namespace) ->
     """Return the result of each peer."""
     pace = options.pace * arm.peers
     trial = Trial(workload, seed, pace, arm.varying, arm.shares)
-    settings = ["train.goal=sooner", f"train.min_peers={arm.peers}", "topology.graph=full"]
+    settings = ["train.goal=sooner", f"train.min_peers={arm.peers}"]
     settings += [f"train.seed={seed}", "observe.events.level=window", *arm.settings, *options.set]
     logs = options.logs and options.logs / f"{workload}-{seed}"
     own = argparse.Namespace(**{**vars(options), "set": settings, "logs": logs})

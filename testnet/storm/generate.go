@@ -133,7 +133,8 @@ func selector(chosen []int) testnet.Selector {
 // topology draws a graph that exists for the number of peers.
 func (d generator) topology(m *testnet.Manifest) *topology.Graph {
 	for {
-		m.Topology = settings.Topology{Graph: settings.GraphKind(pick(d, topology.Kinds()...)), Seed: m.Seed}
+		kinds := slices.DeleteFunc(topology.Kinds(), func(kind string) bool { return kind == "auto" }) // one of the others
+		m.Topology = settings.Topology{Graph: settings.GraphKind(pick(d, kinds...)), Seed: m.Seed}
 		if graph, err := m.Topology.Build(m.Peers.Count, settings.Schedule{}); err == nil {
 			return graph
 		}

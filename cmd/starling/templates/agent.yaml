@@ -22,7 +22,7 @@ network:
   # upload_limit: 50MB/s         # for models, shared by all neighbours; 0: none; also download_limit
 
 topology:
-  graph: exponential             # starling topology gen --help lists the graphs
+  graph: auto                    # full for up to 16 peers, then exponential; others: starling topology gen --help
   # degree: 4                    # of random-regular, small-world, circulant
 
 train:                           # your script chooses the model, the data and the learning rate
