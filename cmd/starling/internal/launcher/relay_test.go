@@ -37,7 +37,7 @@ func TestEachConditionIsPrintedOnceAndEachCrashAlways(t *testing.T) {
 	}
 	said = nil
 	f.repeatTroubles()
-	if len(said) != 5 || said[0] != "a has failed during the run (restarts: 2), so its data count less: MemoryError" {
+	if len(said) != 5 || said[0] != "a has failed during the run (restarts: 2): MemoryError" {
 		t.Errorf("the summary is %q", said)
 	}
 }

@@ -94,7 +94,7 @@ func (l *Launcher) repeatTroubles() {
 	for _, t := range l.troubles.list() {
 		switch {
 		case t.kind == notice.Crash:
-			events = append(events, fmt.Sprintf("%s has failed during the run (restarts: %d), so its data count less: %s",
+			events = append(events, fmt.Sprintf("%s has failed during the run (restarts: %d): %s",
 				t.Peer, t.Count, cmp.Or(t.cause, t.Text)))
 		case t.kind == notice.Rollback:
 			events = append(events, fmt.Sprintf("%s has diverged (rollbacks: %d): %s", t.Peer, t.Count, t.Text))
