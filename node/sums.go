@@ -38,7 +38,7 @@ func (n *Node) openSums() {
 	dial := func(ctx context.Context, to consensus.Peer) (io.ReadWriteCloser, error) {
 		return n.mesh.OpenSums(ctx, to)
 	}
-	n.hub = sums.New(summing.Config{Self: n.ID(), Forced: batches == consensus.SharedBatches}, dial)
+	n.hub = sums.New(summing.Config{Self: n.ID(), Forced: batches == consensus.SharedBatches}, dial, n.options.Log)
 	n.withoutSums = map[consensus.Peer]bool{}
 }
 

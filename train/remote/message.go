@@ -3,8 +3,6 @@
 package remote
 
 import (
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +10,7 @@ import (
 	"math"
 	"os"
 
+	"github.com/starling-ml/starling/internal/frame"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
@@ -22,7 +21,6 @@ const Version = 1
 const (
 	maxBody  = 4 << 20
 	maxState = 4 << 30
-	header   = 4 + 8
 )
 
 // Message is a message in either direction. Its kind determines which fields are set.
@@ -81,6 +79,7 @@ type Message struct {
 	Total   uint64  `json:"total,omitempty"`   // step: see Step
 	Rate    float64 `json:"rate,omitempty"`
 	Stride  int     `json:"stride,omitempty"`
+	From    uint64  `json:"from,omitempty"`
 
 	Sharing bool  `json:"sharing,omitempty"` // welcome: see Config.Sharing
 	Sums    bool  `json:"sums,omitempty"`    // welcome: see Config.Sums
@@ -233,14 +232,10 @@ func (m Message) writeFrom(out io.Writer, r io.Reader, size int64) error {
 
 // writeHead writes the lengths and the JSON body, which precede a blob of the given size.
 func (m Message) writeHead(out io.Writer, size int64) error {
-	body, err := json.Marshal(m)
-	if err != nil {
-		return err
+	head, err := frame.Head(m, uint64(size))
+	if err == nil {
+		_, err = out.Write(head)
 	}
-	frame := make([]byte, header, header+len(body))
-	binary.LittleEndian.PutUint32(frame, uint32(len(body)))
-	binary.LittleEndian.PutUint64(frame[4:], uint64(size))
-	_, err = out.Write(append(frame, body...))
 	return err
 }
 
@@ -257,20 +252,12 @@ func Read(in io.Reader, limit int64) (Message, error) {
 // readHead reads a message without its blob, and returns the size of the blob.
 func readHead(in io.Reader, limit int64) (Message, int64, error) {
 	var m Message
-	var lengths [header]byte
-	if _, err := io.ReadFull(in, lengths[:]); err != nil {
+	blob, err := frame.ReadHead(in, &m, maxBody)
+	if invalid, ok := errors.AsType[frame.InvalidError](err); ok {
+		return m, 0, refuse(CodeMessage, "%v", invalid)
+	}
+	if err != nil {
 		return m, 0, err
-	}
-	body, blob := binary.LittleEndian.Uint32(lengths[:]), binary.LittleEndian.Uint64(lengths[4:])
-	if body > maxBody {
-		return m, 0, refuse(CodeMessage, "a message of %d bytes: at most %d", body, maxBody)
-	}
-	text := make([]byte, body)
-	if _, err := io.ReadFull(in, text); err != nil {
-		return m, 0, unexpectedEOF(err)
-	}
-	if err := json.Unmarshal(text, &m); err != nil {
-		return m, 0, refuse(CodeMessage, "a message that does not parse: %v", err)
 	}
 	return m, int64(blob), m.checkBlob(blob, limit)
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/summing"
 )
@@ -20,6 +22,7 @@ type Dial func(context.Context, protocol.Peer) (io.ReadWriteCloser, error)
 type Hub struct {
 	self   protocol.Peer
 	dial   Dial
+	log    *zap.Logger
 	origin time.Time
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -34,9 +37,9 @@ type Hub struct {
 }
 
 // New returns a hub without neighbours.
-func New(c summing.Config, dial Dial) *Hub {
+func New(c summing.Config, dial Dial, log *zap.Logger) *Hub {
 	h := &Hub{
-		self: c.Self, dial: dial, origin: time.Now(), machine: summing.New(c),
+		self: c.Self, dial: dial, log: log, origin: time.Now(), machine: summing.New(c),
 		links: map[protocol.Peer]*link{}, dialling: map[protocol.Peer]bool{},
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())

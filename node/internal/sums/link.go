@@ -3,7 +3,10 @@ package sums
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
+
+	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/summing"
@@ -38,6 +41,9 @@ func (h *Hub) Serve(peer protocol.Peer, stream io.ReadWriteCloser) {
 	go h.write(ctx, l, stream)
 	for in := bufio.NewReader(stream); ; {
 		m, err := summing.Read(in)
+		if errors.Is(err, summing.ErrMalformed) {
+			h.log.Warn("closing the stream for sums", zap.String("peer", string(peer)), zap.Error(err))
+		}
 		if err != nil {
 			return
 		}

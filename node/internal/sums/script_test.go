@@ -13,7 +13,7 @@ import (
 
 func TestAScriptsMessageOutsideTheLimitsEndsItsConnection(t *testing.T) {
 	message := func(body string, blob uint64) string {
-		head, _ := binary.Append(nil, binary.LittleEndian, lengths{Body: uint32(len(body)), Blob: blob})
+		head := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32(nil, uint32(len(body))), blob)
 		return string(head) + body
 	}
 	begin := message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2}}`, 0)
@@ -27,7 +27,7 @@ func TestAScriptsMessageOutsideTheLimitsEndsItsConnection(t *testing.T) {
 		message(`[]`, 0): ErrRequest,
 		message(strings.Repeat(" ", maxBody+1), 0): ErrRequest,
 	} {
-		h := New(summing.Config{Self: "a"}, nil)
+		h := New(summing.Config{Self: "a"}, nil, nil)
 		h.SetView(summing.View{Training: true})
 		if err := h.ServeScript(bytes.NewBufferString(input), io.Discard); !errors.Is(err, want) {
 			t.Errorf("%.100q: got %v, want %v", input, err, want)
