@@ -44,6 +44,7 @@ func (l *loop) onTrained(r worker.Result) {
 	if l.trainerDone = l.trainerDone || r.Last; !r.Last || r.Steps > 0 {
 		l.stepped, l.nothingNew = true, false
 		l.describeSharing(&r)
+		l.placeResumed(&r)
 		l.recordBlock(r)
 		l.step(r.Trained)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/wire"
 )
@@ -78,4 +79,12 @@ func (l *loop) leaveWithoutModel() {
 		l.stopReason, l.err = script.ReasonFailed, errModelLost
 	}
 	l.step(consensus.Leaving{})
+}
+
+// placeResumed moves the clock of a new run to the checkpoint from which its script has resumed. The recipes that can
+// share batches take a position from their trainer.
+func (l *loop) placeResumed(r *worker.Result) {
+	if r.From > 0 && r.Step == 0 && consensus.NoSharing(l.config.Train.Options()) == "" {
+		r.Step = float64(min(r.From+uint64(r.Steps), r.Course.Total))
+	}
 }

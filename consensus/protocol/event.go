@@ -80,7 +80,7 @@ type Trained struct {
 	// Portion is unused.
 	Portion Portion
 	// Step is the run's clock after a shared step, and otherwise 0. The driver sets it if the trainer has applied the
-	// gradient of the script's whole batch, as all its neighbours do.
+	// gradient of the script's whole batch, as all its neighbours do, or has begun the run at a checkpoint of its own.
 	Step float64
 	// Span is unused.
 	Span int

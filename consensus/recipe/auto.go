@@ -81,7 +81,7 @@ func buildAuto(o Options) engine.Policy {
 	p := engine.Policy{
 		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, SteadyStep: true,
 	}
-	if o.Clocked && o.Batches.MayShare() { // package lifecycle applies NoSharing
+	if o.Clocked { // package lifecycle applies NoSharing
 		s := &sharing{auto: a}
 		p.Rule, p.Mix = s, s
 	}

@@ -63,6 +63,8 @@ type Step struct {
 	// a step covers, or 0 for one.
 	Rate   float64
 	Stride int
+	// From is set in the first step of a run whose client resumes from a checkpoint of its own, at that position.
+	From uint64
 	// Batch is set if the client can share its batches.
 	Batch Batch
 	// Limit and Epoch are zero unless the client reports them.
@@ -75,6 +77,7 @@ func (s *Step) add(other Step) {
 	s.Last, s.Abort = other.Last, other.Abort
 	if other.Steps > 0 {
 		s.Total, s.Rate, s.Stride = other.Total, other.Rate, other.Stride
+		s.From = cmp.Or(s.From, other.From)
 		s.Batch = other.Batch
 		s.Limit = other.Limit
 		s.Epoch = other.Epoch
@@ -164,7 +167,7 @@ func (m Message) step() Step {
 	s := Step{
 		Steps: 1, Loss: m.Loss, LossNotFinite: m.LossNotFinite, Last: m.Last, Abort: m.Last && m.Abort,
 		Batches: m.Batches, Split: m.Split, Total: m.Total, Rate: m.Rate, Stride: min(max(m.Stride, 0), 1<<20),
-		Batch: m.Batch, Limit: m.Limit, Epoch: m.Epoch,
+		From: m.From, Batch: m.Batch, Limit: m.Limit, Epoch: m.Epoch,
 	}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)

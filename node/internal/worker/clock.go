@@ -75,6 +75,7 @@ func (e *External) recordCourse(r *Result, done remote.Step) {
 		r.Hold = done.Limit.Why
 		recordEpoch(r, done.Epoch)
 		if r.Course.Follows {
+			r.From = min(done.From, done.Total)
 			recordBatch(r, done.Batch)
 		}
 	}

@@ -82,6 +82,7 @@ type Result struct {
 	reportedLoss   bool
 
 	Hold   string // why a script limits the gain, or takes all its steps
+	From   uint64 // see remote.Step
 	Missed uint64 // see remote.Batch
 	Seen   uint64 // see remote.Epoch
 }

@@ -48,6 +48,7 @@ class Clock:
         self._limit: Limit | None = None  # the lowest of the current step
         self.allows_gain = True  # that of the last step was above 1
         self._total = 0
+        self._from = 0  # the steps that the script has taken before the run began, until the agent has been told
         self.rows = 0  # in an iteration of the loop, if known
         self.unit = Unit()
 
@@ -83,6 +84,7 @@ class Clock:
     def begin(self, length: int, resumed: int = 0) -> None:
         """Start a loop, which must apply the gain. resumed counts the steps that it takes over from an earlier one."""
         self.origin = max(0, self.origin - resumed)
+        self._from = 0 if self.reading.position else resumed
         self.length, self.stride, self._total = length, 1, self.origin + length
         self.takes_all = False
         self.reading = self.reading._replace(finished=False)
@@ -195,6 +197,8 @@ class Clock:
             fields["stride"] = stride
         if steps:
             self.allows_gain = limit is None or limit.gain > 1
+        if steps and self._from:
+            fields["from"], self._from = self._from, 0
         if steps and limit:
             fields["limit"] = limit._asdict()
         if steps and rate is not None and math.isfinite(rate):

@@ -3,6 +3,7 @@
 import glob
 
 import pytest
+from forked import together
 from restarts import Restarts
 from test_huggingface import trainer_of
 from test_lightning_clock import DATA, Scheduled
@@ -32,3 +33,18 @@ def test_the_warning_names_the_trainers_own_way_to_resume(tmp_path, monkeypatch,
         record.getMessage() for record in caplog.records if record.name == "starling" and record.module != "generators"
     ]
     assert len(said) == (not resume) and all("the trainer's schedule starts anew: pass" in text for text in said)
+
+
+@pytest.mark.parametrize("recipe", ["auto", "trickle"])
+@pytest.mark.parametrize("train", [hugging_face, lightning])
+def test_a_new_run_begins_at_the_trainers_own_checkpoint(tmp_path, train, recipe):
+    def script(_):
+        with pytest.MonkeyPatch.context() as patch:
+            patch.delenv("STARLING_SOCKET")
+            train(48, False)
+        train(64, True)
+
+    together(tmp_path, script, "--set=train.batches=whole", f"--set=train.recipe={recipe}")
+    for peer in "ab":
+        log = (tmp_path / peer / "log").read_text()
+        assert "64 of 64" in log and "has ended training" not in log, log
