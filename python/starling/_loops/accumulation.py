@@ -12,8 +12,9 @@ from .._hooks.accelerator import Counter
 from .._summing.sharing import SEVERAL_GRADIENTS, Sharing
 from .._summing.step import Batch, Piece, Step
 from ..mesh import Mesh
-from . import counting, sharing
+from . import sharing
 from .loop import Loop
+from .sums import epoch_sums, step_sums
 from .totals import Totals
 
 
@@ -29,6 +30,7 @@ class Accumulation:
         self.splits = False  # it also offers to divide rows
         self._passes = 0  # the backward passes since the last piece began, up to the optimizer's step
         self._last_pass = 0  # the number of the one after which the gradients are summed; 0 if none is awaited
+        self._totals = Totals({})  # none with rows, where a term may be a mean or a sum
         if why := sharing.obstacle(mesh, loader):
             self._sharing.decline(why)
         self._sharing.open()
@@ -67,6 +69,28 @@ class Accumulation:
             step.finish()
         elif self._passes > self._last_pass > 0:
             self._sharing.decline("the number of its backward passes varies")
+        self._totals.after_backward()
+
+
+class Place:
+    """Where the steps of starling.accumulate begin in the endless sequence of micro-batches. Their size may change."""
+
+    def __init__(self) -> None:
+        self._size = 0
+        self._offset = 0
+
+    def first_of(self, step: int, size: int) -> int:
+        """Return the first micro-batch of a step. Earlier steps had the size of the last call."""
+        self._offset += step * ((self._size or size) - size)
+        self._size = size
+        return step * size + self._offset
+
+    def state_dict(self) -> dict[str, int]:
+        return {"size": self._size, "offset": self._offset}
+
+    def load_state_dict(self, state: dict[str, int]) -> None:
+        self._size = int(state["size"])
+        self._offset = int(state["offset"])
 
 
 class Nested(Accumulation):
@@ -75,6 +99,12 @@ class Nested(Accumulation):
     _iteration = 0  # the loop's position at the previous call
     _end = 0  # of the previous call's micro-batches, in the endless sequence of the loader's
     _differentiates = False  # the inner loop has been seen to compute gradients, and not only losses
+
+    def __init__(self, mesh: Mesh, loop: Loop, loader: Any) -> None:
+        super().__init__(mesh, loop, loader)
+        self._place = Place()
+        if self._sharing.offers:
+            self._sharing.replica.parts["place"] = self._place
 
     def step(self, size: int, splits: bool) -> Iterator[Any]:
         """Yield this peer's micro-batches of the current step, or their indexes if there is no loader."""
@@ -87,21 +117,28 @@ class Nested(Accumulation):
             self._sharing.offers = False
         is_first = not self._iteration
         self._iteration = self._loop.position
-        first = max((self._mesh.session.clock.origin + self._iteration - 1) * size, self._end)
+        number = self._mesh.session.clock.origin + self._iteration - 1
+        first = self._place.first_of(number, size)
+        if not self._sharing.offers:  # an iteration may have several calls
+            first = max(first, self._end)
         self._end = first + size
         epoch, first = (0, 0) if self._loader is None else divmod(first, length_hint(self._loader) or size)
         step = self._sharing.begin(
             self._batch(size, is_first or self._differentiates, self._iteration - 1, epoch, size)
         )
+        if is_first and self._sharing.offers and not splits:
+            self._totals = Totals({name: [] for name in step_sums()}, confirmed=True)
+        self._totals.begin(step)
         while step.task:
             yield from self._task(step, first)
             if is_first and step.offered:
                 self._differentiates |= any(p.grad is not None for p in self._sharing.replica.parameters)
             if not self._differentiates:
                 self._last_pass = 1
-                return
+                break
             self._loop.gradients.release()
             step.submit(repeats=True)
+        self._totals.end()
 
     def _task(self, step: Step, first: int) -> Iterator[Any]:
         for piece in step.task:
@@ -127,7 +164,6 @@ class Flat(Accumulation):
         self._counter = counter
         self._usual_passes = 0  # in the last micro-batch of that step
         self._left_over = False  # the last batch has had no optimizer step, so its gradient may count for the next
-        self._totals = Totals([])
         self._enumerated = False  # the script uses starling.enumerate
         self._number: int | None = None  # of a new micro-batch; those of a step count up to its last index in the epoch
 
@@ -137,10 +173,8 @@ class Flat(Accumulation):
         end = min(first + self._size, length)
         batch = self._batch(self._size, False, epoch * math.ceil(length / self._size) + index, epoch, end - first)
         step = self._sharing.begin(batch, whole=not self._usual_passes)
-        if (
-            not self._usual_passes and self._sharing.offers and not self.splits
-        ):  # of rows, a term may be a mean or a sum
-            self._totals = Totals(counting.epoch_sums())
+        if not self._usual_passes and self._sharing.offers and not self.splits:
+            self._totals = Totals(epoch_sums())
         self._totals.begin(step, observes=not self._usual_passes)
         if self._sharing.divided and not self._left_over:  # the script may clear them at an index that this peer lacks
             for p in self._sharing.replica.parameters:
@@ -159,7 +193,7 @@ class Flat(Accumulation):
                 self._check_within_step()
                 self._totals.observe()
         step.finish()
-        self._totals.end(step)
+        self._totals.end()
         self._left_over = not self._loop.stepped
         if self._loop.stepped and not self._usual_passes and end - first == min(self._size, length):
             self._usual_passes = self._passes

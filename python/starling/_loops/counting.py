@@ -15,11 +15,11 @@ from typing import NamedTuple
 
 from .._hooks import source
 from .._hooks.source import Block
+from .syntax import SIZES, assigned_in, called_name, change_of, divisions_in, is_fixed, names_in, stored_in
 
 MAX_DEPTH = 3  # of the calls that are followed
 FIRST_STEPS = 10  # that a peer takes in any case
 PRINTS = re.compile(r"print|info|debug|warning|write|display|format|set_description|set_postfix\w*")
-SIZES = ("len", "size", "numel")
 PURE = (*SIZES, "item", "float", "int", "round", "sum", "mean", "exp", "time", "perf_counter", "get_last_lr")
 # The source of a branch or of its condition, if it runs once for each optimizer step.
 STEP_BRANCH = re.compile(r"sync_gradients|zero_grad\(|(opt\w*|scaler|mesh)\.step\(")
@@ -50,26 +50,6 @@ def find(over_epochs: bool, summed: Sequence[str] = ()) -> Count | None:
     return None
 
 
-def epoch_sums() -> list[str]:
-    """Name the variables to which the calling loop only adds, and which the script divides only by a fixed length."""
-    with source.READ.guard():
-        if loop := source.calling_loop():
-            return [name for name in sorted(_assigned(loop)) if _is_epoch_sum(loop, name)]
-    return []
-
-
-def _is_epoch_sum(loop: Block, name: str) -> bool:
-    nodes = list(ast.walk(loop.node))
-    added = [each.target for each in nodes if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add)]
-    uses = [each for each in nodes if isinstance(each, ast.Name) and each.id == name]
-    changing = _assigned(loop) | {
-        ast.unparse(c[0]) for each in nodes if isinstance(each, ast.stmt) and (c := _change(each))
-    }
-    divisors = [divisor for _, dividend, divisor in _divisions(loop.scope) if name in _names(dividend)]
-    are_fixed = all(_called(each) == "len" and not _names(each) & changing for each in divisors)
-    return len(uses) == 1 and uses[0] in added and bool(divisors) and are_fixed
-
-
 def text_of(loop: Block) -> str:
     """Return the source of a loop, and of the script's functions that it calls."""
     blocks = loop, *_callees(loop, loop.node.body, MAX_DEPTH, always=False)
@@ -80,7 +60,7 @@ def _counters(loop: Block, over_epochs: bool) -> Iterator[Count]:
     numbers = "the index of starling.enumerate(loader)" if over_epochs else "the number that starling.steps yields"
     callees = list(_callees(loop, loop.node.body, MAX_DEPTH, always=False))
     for block in loop, *_callees(loop, loop.node.body, MAX_DEPTH, always=True):
-        updates = list(_updates(block))
+        updates = list(updates_in(block))
         sums = {each.name for each in updates if not each.is_counter}
         for update in updates:
             readers = [_outermost(block), *(each.node for each in (loop, *callees) if _shares(each, update.name))]
@@ -91,26 +71,18 @@ def _counters(loop: Block, over_epochs: bool) -> Iterator[Count]:
 
 
 def _means(loop: Block, summed: Sequence[str]) -> Iterator[Count]:
-    updates = {each.name: each for each in _updates(loop)}
+    updates = {each.name: each for each in updates_in(loop)}
     updates |= {name: Update(name, ast.Pass(), is_counter=False, per_step=True) for name in summed}
     inside = set(ast.walk(_outermost(loop)))
-    for node, dividend, divisor in _divisions(loop.scope):
-        is_size = any(_called(each) == "len" for each in ast.walk(divisor))
-        if _names(divisor) & updates.keys() or not (is_size or node in inside):
+    for node, dividend, divisor in divisions_in(loop.scope):
+        is_size = any(called_name(each) == "len" for each in ast.walk(divisor))
+        if names_in(divisor) & updates.keys() or not (is_size or node in inside):
             continue
         for update in updates.values():
-            divides_terms = is_size and node in ast.walk(update.statement) and not _names(divisor) & _assigned(loop)
-            if not update.is_counter and (update.name in _names(dividend) or divides_terms):
+            divides_terms = is_size and node in ast.walk(update.statement) and not names_in(divisor) & assigned_in(loop)
+            if not update.is_counter and (update.name in names_in(dividend) or divides_terms):
                 what = f"it divides the sum `{update.name}` by `{ast.unparse(divisor)}` ({_place(loop, divisor)})"
                 yield Count(f"{what}; for more speed, count the terms and divide by that count", update.per_step)
-
-
-def _divisions(scope: ast.AST) -> Iterator[tuple[ast.AST, ast.expr, ast.expr]]:
-    for node in ast.walk(scope):
-        if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div):
-            yield node, node.left, node.right
-        elif isinstance(node, ast.AugAssign) and isinstance(node.op, ast.Div):
-            yield node, node.target, node.value
 
 
 def _always(body: Sequence[ast.stmt], per_step: bool = False) -> Iterator[tuple[ast.stmt, bool]]:
@@ -132,56 +104,33 @@ def _callees(block: Block, body: Sequence[ast.stmt], depth: int, always: bool) -
                 yield from _callees(callee, callee.node.body, depth - 1, always)
 
 
-def _updates(block: Block) -> Iterator[Update]:
+def updates_in(block: Block) -> Iterator[Update]:
     """Yield the variables that a block changes in each iteration, and does not set anew."""
     statements = list(_always(block.node.body))
-    fresh = {name for statement, _ in statements if not _change(statement) for name in _stored(statement)}
-    fresh |= {name for node in ast.walk(block.node) if isinstance(node, ast.For) for name in _stored(node.target)}
-    varying = _assigned(block)
+    fresh = {name for statement, _ in statements if not change_of(statement) for name in stored_in(statement)}
+    fresh |= {name for node in ast.walk(block.node) if isinstance(node, ast.For) for name in stored_in(node.target)}
+    varying = assigned_in(block)
     for statement, per_step in statements:
-        if change := _change(statement):
+        if change := change_of(statement):
             target, amount = change
             name = ast.unparse(target)
             is_local = isinstance(block.node, ast.FunctionDef) and not _shares(block, name)
-            is_element = bool((_names(target) - {name}) & (varying - {"self"}))
+            is_element = bool((names_in(target) - {name}) & (varying - {"self"}))
             is_number = issubclass(type(source.value_of(target, block)), (int, float, type(None)))
             if name not in fresh and not is_local and not is_element:
-                is_counter = is_number and not isinstance(statement, ast.Expr) and _is_fixed(amount, varying - {name})
+                is_counter = is_number and not isinstance(statement, ast.Expr) and is_fixed(amount, varying - {name})
                 yield Update(name, statement, is_counter, per_step)
     if isinstance(block.node, ast.For) and isinstance(block.node.target, ast.Tuple) and _enumerates(block, block.node):
         yield Update(ast.unparse(block.node.target.elts[0]), block.node, is_counter=True, per_step=False)
-
-
-def _change(statement: ast.stmt) -> tuple[ast.expr, ast.expr] | None:
-    """Return the variable and the right side of x += ..., x = f(x, ...) or x.append(...)."""
-    if isinstance(statement, ast.AugAssign):
-        return statement.target, statement.value
-    if isinstance(statement, ast.Assign) and ast.unparse(statement.targets[0]) in _names(statement.value):
-        return statement.targets[0], statement.value
-    call = statement.value if isinstance(statement, ast.Expr) else None
-    if isinstance(call, ast.Call) and isinstance(call.func, ast.Attribute) and call.func.attr == "append":
-        return call.func.value, call
-    return None
 
 
 def _enumerates(block: Block, loop: ast.For) -> bool:
     """Report whether the built-in enumerate numbers the items, perhaps in a progress bar that has a variable."""
     sources = [loop.iter]
     for node in ast.walk(block.scope):
-        if isinstance(node, ast.Assign) and ast.unparse(loop.iter) in _stored(node):
+        if isinstance(node, ast.Assign) and ast.unparse(loop.iter) in stored_in(node):
             sources.append(node.value)
-    return "enumerate" not in block.names and any("enumerate" in _names(each) for each in sources)
-
-
-def _is_fixed(node: ast.AST, varying: set[str]) -> bool:
-    """Report whether an expression has about the same value in each iteration."""
-    if _called(node) in SIZES or isinstance(node, ast.Attribute) and node.attr == "shape":
-        return True
-    if isinstance(node, ast.Call) and _called(node) not in ("min", "max"):
-        return False
-    if isinstance(node, (ast.Name, ast.Attribute)) and ast.unparse(node) in varying - {"self"}:
-        return False
-    return all(_is_fixed(child, varying) for child in ast.iter_child_nodes(node))
+    return "enumerate" not in block.names and any("enumerate" in names_in(each) for each in sources)
 
 
 def _steers(node: ast.AST, counter: Update, sums: set[str]) -> bool:
@@ -194,11 +143,11 @@ def _steers(node: ast.AST, counter: Update, sums: set[str]) -> bool:
     if isinstance(node, (ast.Name, ast.Attribute, ast.Subscript)) and _is_same(ast.unparse(node), counter.name):
         return isinstance(node.ctx, ast.Load)
     children: list[ast.AST] = list(ast.iter_child_nodes(node))
-    if any(whole is node and _names(dividend) & sums for whole, dividend, _ in _divisions(node)):
+    if any(whole is node and names_in(dividend) & sums for whole, dividend, _ in divisions_in(node)):
         children.pop()
     elif isinstance(node, ast.If) and _is_phase(node):
         children.remove(node.test)
-    elif isinstance(node, ast.For) and node is not counter.statement and counter.name in _names(node.target):
+    elif isinstance(node, ast.For) and node is not counter.statement and counter.name in names_in(node.target):
         return False  # another loop with the same index
     return any(_steers(child, counter, sums) for child in children)
 
@@ -224,47 +173,26 @@ def _is_phase(branch: ast.If) -> bool:
 def _only_prints(node: ast.AST) -> bool:
     """Report whether a node is a message, or a branch that only computes and prints one."""
     if not isinstance(node, ast.If):
-        return PRINTS.fullmatch(_called(node)) is not None
+        return PRINTS.fullmatch(called_name(node)) is not None
     rest = [each for each in (*node.body, *node.orelse) if not _only_prints(getattr(each, "value", None) or each)]
     prints = len(rest) < len(node.body) + len(node.orelse)
     jumps = any(isinstance(each, (ast.Break, ast.Continue, ast.Return, ast.AugAssign)) for each in rest)
-    calls = any(name and name not in PURE and not PRINTS.fullmatch(name) for name in map(_called, ast.walk(node)))
+    calls = any(name and name not in PURE and not PRINTS.fullmatch(name) for name in map(called_name, ast.walk(node)))
     is_periodic = "%" in ast.unparse(node.test)
-    sets_state = any(not (is_periodic and name.isidentifier()) for each in rest for name in _stored(each))
+    sets_state = any(not (is_periodic and name.isidentifier()) for each in rest for name in stored_in(each))
     return prints and not jumps and not calls and not sets_state
 
 
 def _shares(block: Block, name: str) -> bool:
     """Report whether a name in a block can mean a variable of another block."""
     declarations = (node for node in ast.walk(block.node) if isinstance(node, (ast.Global, ast.Nonlocal)))
-    return not name.isidentifier() or name not in _assigned(block) or any(name in each.names for each in declarations)
+    return not name.isidentifier() or name not in assigned_in(block) or any(name in each.names for each in declarations)
 
 
 def _outermost(block: Block) -> ast.AST:
     """Return the outermost loop around a block in its function, or else the block."""
     loops = (node for node in ast.walk(block.scope) if isinstance(node, (ast.For, ast.While)))
     return next((loop for loop in loops if block.node in ast.walk(loop)), block.node)
-
-
-def _assigned(block: Block) -> set[str]:
-    return _stored(block.node) | {node.arg for node in ast.walk(block.node) if isinstance(node, ast.arg)}
-
-
-def _stored(tree: ast.AST) -> set[str]:
-    return {ast.unparse(node) for node in _variables(tree) if isinstance(node.ctx, ast.Store)}
-
-
-def _names(tree: ast.AST) -> set[str]:
-    return set(map(ast.unparse, _variables(tree)))
-
-
-def _variables(tree: ast.AST) -> Iterator[ast.Name | ast.Attribute | ast.Subscript]:
-    return (node for node in ast.walk(tree) if isinstance(node, (ast.Name, ast.Attribute, ast.Subscript)))
-
-
-def _called(node: ast.AST) -> str:
-    """Return the last part of the name of a called function, or an empty string for other nodes."""
-    return ast.unparse(node.func).rpartition(".")[2] if isinstance(node, ast.Call) else ""
 
 
 def _place(block: Block, node: ast.stmt | ast.expr) -> str:

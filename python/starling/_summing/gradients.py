@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import torch
 
-TALLIES = 8
+TALLIES = 64
 
 
 class Sections(NamedTuple):
@@ -47,6 +47,12 @@ class Vector:
         """Views of the vector."""
         return Sections(*self._values.split(list(self._sizes)))
 
+    @cached_property
+    def _places(self) -> list[Any]:
+        """Views of the gradients, in the shapes of their parameters."""
+        places = self.sections.gradients.split(self._gradient_sizes)
+        return [place.view(p.shape) for p, place in zip(self.parameters, places)]
+
     @property
     def memory(self) -> Any:
         """The bytes of the vector."""
@@ -58,28 +64,28 @@ class Vector:
 
     def is_finite(self) -> bool:
         """Report whether all gradients are finite."""
-        return math.isfinite(self.sections.gradients.sum())
+        gradients = self.sections.gradients
+        return math.isfinite(gradients.sum()) or bool(gradients.isfinite().all())  # the quicker sum may overflow
 
     def take_gradients(self) -> None:
         """Copy the parameters' gradients into the vector."""
         dense, sparse = self.sections.dense.numpy(), self.sections.sparse.numpy()
-        for i, (p, place) in enumerate(zip(self.parameters, self.sections.gradients.split(self._gradient_sizes))):
+        for i, (p, place) in enumerate(zip(self.parameters, self._places)):
             if p.grad is None:
                 place.zero_()
                 continue
             (sparse if p.grad.is_sparse else dense)[i] = 1
-            place.view(p.shape).copy_(p.grad.detach().to_dense() if p.grad.is_sparse else p.grad.detach())
+            place.copy_(p.grad.detach().to_dense() if p.grad.is_sparse else p.grad.detach())
 
     def give_gradients(self) -> None:
         """Copy the vector into the parameters' gradients. One that no peer has used has none, as on one machine."""
         s = self.sections
-        places = s.gradients.split(self._gradient_sizes)
-        for p, place, dense, sparse in zip(self.parameters, places, s.dense.tolist(), s.sparse.tolist()):
+        for p, place, dense, sparse in zip(self.parameters, self._places, s.dense.tolist(), s.sparse.tolist()):
             p.grad = None
             if dense:
-                p.grad = torch.empty_like(p).copy_(place.view(p.shape))
+                p.grad = torch.empty_like(p).copy_(place)
             elif sparse:
-                p.grad = place.view(p.shape).to_sparse(1).to(p.device, p.dtype)
+                p.grad = place.to_sparse(1).to(p.device, p.dtype)
 
     def take_buffers(self, buffers: list[Any], before: list[Any], parts: int) -> None:
         """Copy the buffers that a task has changed into the vector, and undo that change."""

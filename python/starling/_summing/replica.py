@@ -46,6 +46,8 @@ class Replica:
         mixed = [(i, model._tensor(i)) for i, t in enumerate(model.tensors) if t.policy in ("average", "variance")]
         self._buffers = [i for i, t in mixed if not isinstance(t, torch.nn.Parameter)]
         self._copied = self._buffers + [i for i, t in enumerate(model.tensors) if t.policy == "maximum"]
+        frozen = [model._tensor(i) for i, t in enumerate(model.tensors) if t.policy == "frozen"]
+        self._frozen = [t for t in frozen if type(t) is torch.nn.Parameter and t.is_floating_point() and not t.is_meta]
         own = {id(p) for p in mesh.session.watch.parts()}
         trained = {id(p): p for each in optimizers() for p in _parameters_of(each) if p.requires_grad}
         self.parameters = [t for _, t in mixed if isinstance(t, torch.nn.Parameter)]
@@ -71,6 +73,11 @@ class Replica:
         values = _on_host([s[:: len(s) // PROBED_VALUES + 1] for s in samples])
         tolerance = max(MIN_TOLERANCE, *(torch.finfo(p.dtype).eps / 2 for p in probed))
         return {"weights": values.nan_to_num(0, 0, 0).tolist(), "tolerance": tolerance}
+
+    def sample_frozen(self, step: int) -> list[Any]:
+        """Return some values of a few frozen parameters, on their devices. The steps take them in turn."""
+        stride = len(self._frozen) // PROBED_TENSORS + 1
+        return [sampled(p).float().nan_to_num() for p in self._frozen[step % stride :: stride]]
 
     def checksum(self) -> int:
         """Return a checksum of some values of every parameter, and of the optimizers' tensors."""

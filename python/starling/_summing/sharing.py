@@ -168,6 +168,8 @@ class Sharing:
         counts.depth += 1
         position = self._session.clock.origin + step.batch.number + 1 if step.common else 0
         if isinstance(step, SharedStep):
+            if step.changes_frozen:
+                self.decline("its micro-batches change frozen parameters; update a teacher after the optimizer's step")
             head = step.answer.get("head")
             self._continues = head is not None and self._pass_state(step.answer)
             position = 0

@@ -115,15 +115,19 @@ class SharedStep(Step):
         self._earlier = [p.grad for p in vector.parameters]  # they count once, with the first part of the batch
         self._buffers = [b.clone() for b in replica.buffers()]
         self._began: float | None = None
+        self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
+        self._frozen_pairs: list[tuple[Any, Any]] = []  # such samples before and after each piece
+        self.changes_frozen = False  # a piece has done so, and the other peers will not learn of it
         self.answer: dict[str, Any] = {}  # the agent's last instruction
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
-        self._begin_task([])
 
     def begin(self, answer: dict[str, Any], seed: str) -> None:
         """Carry out the first instruction. seed is the same at all peers."""
         self._seed = seed
+        if answer["action"] != "train":
+            self._begin_task([])
         self._follow(answer, must_train=self.batch.layout.eager)
 
     def begin_work(self, piece: Piece) -> None:
@@ -131,6 +135,7 @@ class SharedStep(Step):
         if self._left:  # or else the loop only needs something to do, and the result is discarded
             self._left -= 1
             self._parts += len(piece.parts)
+        self._frozen = self._replica.sample_frozen(self.batch.number)
         self._began = time.perf_counter()
 
     def end_work(self) -> None:
@@ -140,6 +145,7 @@ class SharedStep(Step):
             self._vector.parameters[0].detach().flatten()[:1].cpu()
         self._work += time.perf_counter() - self._began
         self._began = None
+        self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
 
     def record(self, piece: Piece, loss: Any) -> None:
         """Add the loss of a piece to those that the peers sum."""
@@ -186,6 +192,7 @@ class SharedStep(Step):
         else:
             sections.gradients.zero_()
         vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
+        self.changes_frozen = not all(torch.equal(*pair) for pair in self._frozen_pairs)
         sections.trained[0] = self._parts
         for place, loss in self._losses:
             sections.losses[place] = float(loss)

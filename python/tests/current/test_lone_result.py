@@ -11,13 +11,16 @@ import pytest
 import schedulefree
 import starling
 import torch
+import trl
+from datasets import Dataset
 from forked import Host, together, wait_for
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET
 from test_shared_loops import Job, accelerated, fit, nested
+from tokenizers import Tokenizer, models
 from torch import nn
 from torch.nn.utils import parameters_to_vector
-from transformers import Trainer, TrainingArguments
+from transformers import LlamaConfig, LlamaForCausalLM, PreTrainedTokenizerFast, Trainer, TrainingArguments
 
 SHARED = "--set=train.batches=shared"
 OPTIMIZERS = {
@@ -121,10 +124,27 @@ def by_trainer(job):
     job.logged = [entry.get("loss", entry.get("train_loss")) for entry in trainer.state.log_history]
 
 
+def by_trl(job):
+    config = LlamaConfig(vocab_size=8, hidden_size=8, intermediate_size=8, num_hidden_layers=1, num_attention_heads=1)
+    model = LlamaForCausalLM(config)
+    model.model.embed_tokens.register_forward_hook(lambda _, inputs, output: output + 0 * job(inputs[0][:, 0]).item())
+    words = Tokenizer(models.WordLevel({str(i): i for i in range(8)}))
+    rows = Dataset.from_dict({"input_ids": [torch.randint(8, (3 + i % 5,)).tolist() for i in range(64)]})
+    options = {**QUIET, "per_device_train_batch_size": 2, "gradient_accumulation_steps": 4, "save_strategy": "no"}
+    arguments = trl.SFTConfig("out", num_train_epochs=1, logging_steps=2, bf16=False, **options)
+    tokenizer = PreTrainedTokenizerFast(tokenizer_object=words, eos_token="0")
+    trainer = trl.SFTTrainer(model, arguments, None, rows, processing_class=tokenizer, callbacks=[MeshCallback()])
+    trainer.train()
+    names = "loss", "grad_norm", "entropy", "mean_token_accuracy", "num_tokens"
+    job.logged = [entry[name] for entry in trainer.state.log_history[:-1] for name in names]
+
+
 def with_logs(job):
     def training_step(_, batch, index):
         loss = job(batch)
         job.log("loss", loss, on_step=True, on_epoch=True, batch_size=2)
+        job.log_dict({"row": batch.float().mean(), "index": index}, on_step=True, on_epoch=True, batch_size=2)
+        job.log("rows", len(batch), on_step=False, on_epoch=True, reduce_fx="sum")
         if index % 4 == 3:
             job.average.lerp_(job.layer.bias.detach(), 0.1)
         return {"loss": loss, "rows": batch}
@@ -132,7 +152,7 @@ def with_logs(job):
     job.register_buffer("average", torch.zeros(2))
     job.training_step = training_step.__get__(job)
     fit(job)
-    job.logged = [*map(float, job.trainer.callback_metrics.values()), *job.average.tolist()]
+    job.logged = [float(value) for _, value in sorted(job.trainer.callback_metrics.items())] + job.average.tolist()
 
 
 def with_a_scaler(job):
@@ -162,6 +182,40 @@ def with_epoch_sums(job):
         job.logged += [total.item() / len(job.loader), rows_seen / len(job.loader)]
 
 
+def with_sums_that_are_reset(job):
+    starling.wrap(job.optimizer, job)
+    early = late = 0.0
+    for _ in starling.epochs(job.epochs, job.loader, accumulation=2):
+        total = 0
+        for i, rows in starling.enumerate(job.loader, 1):
+            loss = job(rows)
+            early += loss.item() / 2
+            (loss / 2).backward()
+            late += loss.item() / 2
+            total = total + loss.item() * len(rows)
+            if i % 2 == 0:
+                job.optimizer.step()
+                job.optimizer.zero_grad()
+                job.logged += [early, late]
+                early = late = 0.0
+        job.logged.append(total / i)
+
+
+def with_step_sums(job):
+    starling.wrap(job.optimizer, job)
+    tokens = 0
+    for _ in starling.steps(job.epochs * 4):
+        total = count = 0
+        for rows in starling.accumulate(4, job.loader):
+            loss = job(rows) / 4
+            loss.backward()
+            total += loss.detach()
+            tokens += rows.numel()
+            count += 1
+        job.step()
+        job.logged += [total.item(), total.item() / count, tokens]
+
+
 def run(loop, pace=lambda: None, epochs=3, rows=35):
     job = Job(rows=rows, epochs=epochs, shuffle=True, clip=2)
     job.optimizer.param_groups[0]["momentum"] = 0.5
@@ -171,10 +225,11 @@ def run(loop, pace=lambda: None, epochs=3, rows=35):
     return parameters_to_vector(job.parameters()).tolist() + job.logged, len(job.seen)
 
 
+SUMS = [with_epoch_sums, with_sums_that_are_reset, with_step_sums]
 ROWS = [partial(loop, count=1, share_rows=True) for loop in (accelerated, fit)]
 
 
-@pytest.mark.parametrize("loop", [with_epoch_sums, with_logs, with_a_scaler, *ROWS])
+@pytest.mark.parametrize("loop", [*SUMS, with_logs, with_a_scaler, by_trl, *ROWS])
 def test_each_loop(tmp_path, loop):
     peers = together(tmp_path, lambda _: run(loop, partial(time.sleep, 0.01), rows=32), SHARED)
     lone, rows = run(loop, rows=32)
@@ -190,6 +245,21 @@ def test_each_loop_with_a_joining_peer(tmp_path, loop):
     for result, trained in peers:
         assert result == pytest.approx(lone, abs=1e-5)
         assert trained < rows
+
+
+def test_peers_whose_forward_pass_updates_a_teacher_take_whole_batches(tmp_path):
+    def script(_):
+        def update(*_):
+            job.teacher.data.lerp_(job.layer.bias.data, 0.1)
+            time.sleep(0.01)
+
+        job = Job()
+        job.teacher = nn.Parameter(torch.zeros(2), requires_grad=False)
+        job.register_forward_hook(update)
+        nested(job)
+        return len(job.seen)
+
+    assert max(together(tmp_path, script, SHARED)) > 72  # of 96
 
 
 def test_peers_with_other_data_say_so_and_train_all_of_theirs(tmp_path):

@@ -156,6 +156,17 @@ def test_a_joining_peer_reads_the_batch_of_the_run(train, loop):
     assert joined.scheduler.last_epoch == 12
 
 
+def test_a_batch_that_changes_its_size_skips_no_row(train):
+    def loop(job):
+        starling.wrap(job.optimizer, job)
+        for step in starling.steps(6):
+            for rows in starling.accumulate(4 if 2 <= step < 4 else 2, job.loader):
+                job(rows).backward()
+            job.step()
+
+    assert train(loop, always("alone")).seen == list(range(32))
+
+
 @pytest.mark.parametrize("loop", LOOPS)
 def test_a_peer_returns_to_the_common_order(train, loop):
     common = train(loop, always((0, 8)), shuffle=True).seen

@@ -142,6 +142,7 @@ class TrainerBatches:
             model.train()
         for piece in pieces:
             step.record(piece, train(model, self._select(piece), *args, **options))
+            self._logs.take_metrics(piece)
             self._logs.count_tokens(counts=self._selected or not piece.parts.start)
             self._factor = 1.0
         return total.fill_(self._logs.end(step))

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
-from ..._hooks.trainer import Overrides
-from ..._summing.step import SharedStep
+from ..._hooks.trainer import Overrides, overriding
+from ..._summing.figures import Figures, is_figure
+from ..._summing.step import Piece, SharedStep
 
 TOKENS = "_total_train_tokens"  # trl counts them in compute_loss
 OF_TRAINER = (TOKENS, "_total_loss_scalar", "_globalstep_last_logged", "_initial_global_step", "current_flos")
@@ -23,12 +25,38 @@ class Logs:
         self._loaded: float | None = None  # the sum of both at another peer
         self._tokens = 0  # before the step
         self._task_tokens = 0
+        self._figures = Figures()
+        self._lengths: dict[str, int] = {}  # of the lists of metrics, before the step
         overrides.wrap("_maybe_log_save_evaluate", self._log)
+        if hasattr(trainer.model, "num_parameters"):
+            self._count_parameters = cache(trainer.model.num_parameters)
+            overrides.wrap("floating_point_ops", self._count_operations)
+
+    def _count_operations(self, count: Callable[..., Any], inputs: Any) -> Any:
+        """Spare the Trainer a walk through the model for each micro-batch, including those of the other peers."""
+        with overriding(self._trainer.model, "num_parameters", lambda _, *a, **k: self._count_parameters(*a, **k)):
+            return count(inputs)
 
     def begin(self, step: SharedStep) -> None:
         """Begin the work of a step."""
         self._tokens = getattr(self._trainer, TOKENS, 0)
+        self._lengths = {name: len(values) for name, values in self._metrics().items()}
+        self._figures.begin(step.batch)
         step.tally = self._tally
+
+    def _metrics(self) -> dict[str, list[Any]]:
+        """Return the lists to which trl adds a value for each micro-batch, and whose means it logs."""
+        metrics = getattr(self._trainer, "_metrics", None)
+        train = metrics.get("train") if isinstance(metrics, dict) else None
+        return train if isinstance(train, dict) and all(isinstance(each, list) for each in train.values()) else {}
+
+    def take_metrics(self, piece: Piece) -> None:
+        """Take the metrics of a piece from the trainer."""
+        taken = {}
+        for name, values in self._metrics().items():
+            if name != "num_tokens" and len(values) == self._lengths.get(name, 0) + 1 and is_figure(values[-1]):
+                taken[name] = values.pop()
+        self._figures.add(piece, taken)
 
     def count_tokens(self, counts: bool) -> None:
         """Take the tokens of a piece from the trainer. They do not count if another piece has the same."""
@@ -38,14 +66,17 @@ class Logs:
 
     def _tally(self) -> list[float]:
         tokens, self._task_tokens = self._task_tokens, 0
-        return [tokens]
+        return [tokens, *self._figures.tally()]
 
     def end(self, step: SharedStep) -> float:
-        """Give the trainer the tokens of the batch, and return its loss."""
+        """Give the trainer the tokens and metrics of the batch, and return its loss."""
+        metrics = self._metrics()
+        for name, values in self._figures.end(step.tallies[1:]).items():
+            metrics.setdefault(name, []).extend(values)
         if hasattr(self._trainer, TOKENS) and step.tallies:
             tokens = self._tokens + round(step.tallies[0])
             setattr(self._trainer, TOKENS, tokens)
-            getattr(self._trainer, "_metrics", {}).get("train", {})["num_tokens"] = [tokens]
+            metrics["num_tokens"] = [tokens]
         self._loss = sum(step.losses)
         return self._loss
 

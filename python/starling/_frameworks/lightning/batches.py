@@ -9,11 +9,12 @@ from typing import Any
 import torch
 
 from ..._hooks import batches, fit_loop
-from ..._hooks.trainer import Overrides, overriding
+from ..._hooks.trainer import Overrides
 from ..._loops import sharing
 from ..._summing.sharing import SEVERAL_GRADIENTS, Sharing
 from ..._summing.step import Batch, Piece, SharedStep, Step
 from ...mesh import Mesh
+from .logs import Logs
 
 
 def obstacle(trainer: Any, loaders: list[Any], mesh: Mesh) -> str:
@@ -56,7 +57,7 @@ class LightningBatches:
         self._calls = 0  # of training_step for it
         self._output: Any = None  # of the last training_step
         self._losses: dict[int, Any] = {}  # of this peer's micro-batches in the step, by their numbers
-        self._loss_logs: dict[str, tuple[Any, Any]] = {}  # the further arguments with which the script logs its loss
+        self._logs = Logs(trainer.lightning_module)
         self._undo = batches.intercept(loader, lambda begin: self._epoch(begin) if trainer.training else begin())
         self._strategy = Overrides(trainer.strategy)
         self._strategy.wrap("training_step", self._train)
@@ -87,6 +88,8 @@ class LightningBatches:
             self._first = first
             self._left = length
             self._losses = {}
+            if isinstance(step, SharedStep):
+                self._logs.begin(step)
             for piece, item in self._items(begin, step):
                 self._piece = piece
                 self._left -= 1
@@ -119,23 +122,15 @@ class LightningBatches:
         else:
             output = self._train_piece(partial(train, item, *(self._first + piece.number for _ in index)), step, piece)
         if not self._left:
-            self._log_losses([self._losses[i] for i in sorted(self._losses)] if piece else step.losses)
+            self._logs.end(step, [self._losses[i] for i in sorted(self._losses)] if piece else step.losses)
         return output
 
     def _train_piece(self, train: Callable[[], Any], step: SharedStep, piece: Piece) -> Any:
-        module = self._trainer.lightning_module
-        logs: list[Any] = []
         step.begin_work(piece)
-        with overriding(
-            module, "log", lambda _, name, value, *args, **options: logs.append((name, value, args, options))
-        ):
+        with self._logs.holding():
             output = train()
         loss = output["loss"] if isinstance(output, Mapping) else output
-        for name, value, args, options in logs:
-            if loss is not None and _is_same(value, loss):
-                self._loss_logs[name] = args, options
-            else:
-                module.log(name, value, *args, **options)
+        self._logs.add(piece, loss)
         if loss is not None:
             self._output = output
             self._losses[piece.number] = loss.detach()
@@ -144,22 +139,8 @@ class LightningBatches:
                 loss.register_hook(lambda gradient: gradient * piece.share)
         return output
 
-    def _log_losses(self, losses: list[Any]) -> None:
-        """Log the loss of each micro-batch, as training_step would on one machine."""
-        logs, self._loss_logs = self._loss_logs, {}
-        for name, (args, options) in logs.items():
-            for loss in losses:
-                self._trainer.lightning_module.log(name, loss, *args, **options)
-
     def _repeat(self, step: SharedStep) -> Any:
         """Return the last output with the mean loss of the other peers, whose backward pass reaches no parameter."""
         rest = (sum(step.losses) - float(sum(self._losses.values()))) / (step.batch.length - len(self._losses))
         loss = torch.tensor(rest, device=self._trainer.lightning_module.device, requires_grad=True)
         return {**self._output, "loss": loss} if isinstance(self._output, Mapping) else loss
-
-
-def _is_same(value: Any, loss: Any) -> bool:
-    """Report whether a logged value is the loss itself, detached or as a number."""
-    if isinstance(value, torch.Tensor):
-        return bool(value.data_ptr() == loss.data_ptr())
-    return isinstance(value, float) and value == loss.item() != 0
