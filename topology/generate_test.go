@@ -187,7 +187,7 @@ func TestRefusedSpecsSayWhatToDo(t *testing.T) {
 func TestKindsAreAllGenerated(t *testing.T) {
 	t.Parallel()
 	kinds := topology.Kinds()
-	if len(kinds) != 9 || !slices.Contains(kinds, "exponential") {
+	if len(kinds) != 10 || !slices.Contains(kinds, "exponential") {
 		t.Errorf("kinds are %v", kinds)
 	}
 	for _, kind := range kinds {

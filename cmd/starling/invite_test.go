@@ -58,7 +58,7 @@ func TestInviteTakesAddressesFromTheAgent(t *testing.T) {
 	t.Parallel()
 	public := strings.Replace(somePeer, "127.0.0.1", "192.0.2.7", 1)
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte(`{"v":1,"run":"lab","recipe":"trickle","topology":"exponential","entry":["` + public + `"]}`))
+		_, _ = w.Write([]byte(`{"v":1,"run":"lab","recipe":"trickle","topology":"auto","entry":["` + public + `"]}`))
 	}))
 	defer agent.Close()
 	file := filepath.Join(t.TempDir(), "agent.yaml")

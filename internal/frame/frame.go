@@ -15,6 +15,7 @@ const headerSize = 4 + 8
 // InvalidError describes a body that is too long or does not parse.
 type InvalidError string
 
+// Error returns the description.
 func (e InvalidError) Error() string { return string(e) }
 
 // Head returns all that precedes a blob of the given size.

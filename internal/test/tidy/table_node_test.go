@@ -38,8 +38,9 @@ var nodeRules = map[string]importRule{
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/sums": {
-		may: []string{"consensus/protocol", "internal/summing", "internal/floats"},
-		why: "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
+		may:    []string{"consensus/protocol", "internal/summing", "internal/floats", "internal/frame"},
+		others: []string{"go.uber.org/zap"},
+		why:    "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
 	},
 	"node/internal/speaker": {
 		may: []string{"consensus", "internal/environ"},

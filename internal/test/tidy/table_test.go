@@ -40,6 +40,7 @@ var baseRules = map[string]importRule{
 	},
 	"internal/test/bench": {why: "all benchmarks take their medians alike"},
 	"internal/floats":     {why: "pure packages do not use unsafe"},
+	"internal/frame":      {why: "both connections of a script have one framing"},
 	"internal/cores":      {why: "pure packages start no goroutines, so their callers supply the cores"},
 	"internal/elide":      {why: "drawings of graphs and reports shorten names alike", pure: true},
 	"topology": {
@@ -86,7 +87,7 @@ var baseRules = map[string]importRule{
 		why: "checkpoints and trainers of other processes describe tensors alike, and neither needs the other for it",
 	},
 	"train/remote": {
-		may: []string{"vec", "train", "train/tensor", "internal/build", "internal/notice"},
+		may: []string{"vec", "train", "train/tensor", "internal/build", "internal/notice", "internal/frame"},
 		why: "a client of the trainer protocol needs no other package",
 	},
 	"vec/asm": {
