@@ -59,6 +59,7 @@ type auto struct {
 	limited   bool    // see protocol.Trained.Limited
 	resonates bool    // likewise
 	advance   float64 // of the last block
+	sharedTo  float64 // the position after the last shared step
 	forecast  forecast
 	trend     trend
 }
@@ -210,9 +211,11 @@ func (a *auto) Deadline(m *engine.Machine) protocol.Time {
 func (*auto) PauseAfter() float64 { return pauseBlocks }
 
 // outdated reports whether the estimate of n has been mixed and lags. Further mixes would replace this peer's model
-// with it, and so undo the training since then.
+// with it, and so undo the training since then. A neighbour that has missed shared steps must first catch up by its own
+// mixes.
 func (a *auto) outdated(m *engine.Machine, n *engine.Neighbour) bool {
-	return !n.Fresh() && health.Lags(n.Replica.Position, m.Position(), a.advance, 0)
+	missedSums := a.sharedTo > 0 && health.Lags(n.Replica.Position, min(a.sharedTo, m.Position()), a.advance, 0)
+	return missedSums || !n.Fresh() && health.Lags(n.Replica.Position, m.Position(), a.advance, 0)
 }
 
 func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {

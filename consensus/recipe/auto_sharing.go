@@ -31,6 +31,7 @@ func (s *sharing) Apply(m *engine.Machine, done protocol.Trained) {
 		return
 	}
 	*s.auto = *newAuto(s.fixedSteps, s.clocked)
+	s.sharedTo = done.Step
 	for n := range m.Live() {
 		*engine.PerLink[autoLink](n) = autoLink{}
 	}

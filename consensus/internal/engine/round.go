@@ -82,6 +82,9 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		panic(fmt.Sprintf("consensus: trainer returned %d parameters for %d", len(done.Params), len(m.model.params)))
 	}
 	took := m.now.Sub(m.block.Began)
+	if done.Step > 0 { // a shared step takes as long at a slow peer as at a fast one
+		took = done.Course.Work
+	}
 	if m.endPause() || done.Untimed {
 		took = 0
 	}

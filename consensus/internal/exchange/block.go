@@ -81,6 +81,9 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		m.noteSharing(done.Step)
 	}
 	took := m.now.Sub(m.began)
+	if done.Step > 0 && done.Course.Work > 0 { // a shared step takes as long at a slow peer as at a fast one
+		took = done.Course.Work
+	}
 	if !done.Untimed && done.Steps > 0 {
 		m.stepTime.AddAtMost((took+done.Device.Queued)/protocol.Duration(done.Steps), maxOutlier)
 	}
