@@ -9,13 +9,12 @@ namespace of its own, behind a token bucket. Needs Linux, iproute2, unshare, PyT
 from __future__ import annotations
 
 import argparse
-import os
 import subprocess
 import sys
 import tempfile
 from contextlib import ExitStack
 
-from benchmarks.common import agents
+from benchmarks.common import agents, namespaces
 from benchmarks.links import PEERS, all_reduce
 
 SYSTEMS = {"ddp": "a step of DDP", "powersgd": "a step with PowerSGD", "diloco": "DiLoCo's all-reduce"}
@@ -23,32 +22,14 @@ SYSTEMS = {"ddp": "a step of DDP", "powersgd": "a step with PowerSGD", "diloco":
 MAX_STEPS, ENOUGH = 5, 40
 
 
-def configure(*commands: str) -> None:
-    for command in commands:
-        subprocess.run(command.split(), check=True)
-
-
-def create_network() -> None:
-    configure("mount -t tmpfs none /run", "ip link add hub up type bridge")
-    for rank in range(PEERS):
-        configure(
-            f"ip netns add n{rank}",
-            f"ip link add v{rank} up master hub type veth peer name wire netns n{rank}",
-            f"ip -n n{rank} address add 10.0.0.{rank + 1}/24 dev wire",
-            f"ip -n n{rank} link set wire up",
-            f"ip -n n{rank} link set lo up",
-        )
-
-
 def measure(system: str, mbit: float, pace: float) -> float:
     """Return the seconds of a step."""
     steps = MAX_STEPS if system == "powersgd" else min(max(int(ENOUGH / all_reduce(mbit)[1]), 1), MAX_STEPS)
-    environment = {**agents.ENVIRONMENT, **agents.KEEP_HEAP, "GLOO_SOCKET_IFNAME": "wire"}
+    environment = {**agents.ENVIRONMENT, **agents.KEEP_HEAP, "GLOO_SOCKET_IFNAME": namespaces.DEVICE}
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         ranks = []
         for rank in range(PEERS):
-            configure(f"tc -n n{rank} qdisc replace dev wire root tbf rate {mbit:g}mbit burst 256k latency 100ms")
-            command = ["ip", "netns", "exec", f"n{rank}", sys.executable, "-m", "benchmarks.collectives.rank"]
+            command = [*namespaces.limited(rank, mbit), sys.executable, "-m", "benchmarks.collectives.rank"]
             command += [system, str(pace), str(steps), folder, str(rank)]
             ranks.append(stack.enter_context(subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)))
             stack.callback(ranks[-1].kill)
@@ -65,12 +46,8 @@ def main() -> None:
     parser.add_argument("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
     parser.add_argument("--mbit", nargs="+", type=float, default=[20, 100, 1000], help="each uplink's rate")
     parser.add_argument("--pace", type=float, default=2.5, help="seconds for a step")
-    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if not options.inside:
-        again = [sys.executable, "-m", "benchmarks.collectives", "--inside", *sys.argv[1:]]
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", "--mount", *again])
-    create_network()
+    namespaces.enter("benchmarks.collectives", PEERS)
     columns = {}
     for mbit in options.mbit:
         cells = {SYSTEMS[system]: f"{measure(system, mbit, options.pace):.1f} s" for system in options.systems}

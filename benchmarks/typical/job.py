@@ -1,0 +1,154 @@
+"""The training script of the benchmark. Its argument is a plan.Job in JSON, and it writes result.json."""
+
+from __future__ import annotations
+
+import json
+import os
+import resource
+import sys
+import time
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import peft
+import torch
+import transformers
+from starling.huggingface import MeshCallback
+from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
+from torch.nn.utils.rnn import pad_sequence
+
+from benchmarks.common.files import source_text
+from benchmarks.common.finetune import MODEL
+from benchmarks.links import POWER_RANK
+from benchmarks.typical.plan import MICRO_BATCHES, ROWS, Job
+
+# Short rows and a small vocabulary leave the cores to the exchange. The lengths vary as those of real examples do.
+MEDIAN_TOKENS, SPREAD, MAX_TOKENS = 8, 0.4, 24
+VOCABULARY = 2000
+HELD_OUT = 200  # rows
+
+
+def collate(rows: list[Any]) -> dict[str, Any]:
+    ids = pad_sequence(rows, batch_first=True)
+    mask = pad_sequence([torch.ones_like(row) for row in rows], batch_first=True)
+    return {"input_ids": ids, "attention_mask": mask, "labels": ids.masked_fill(mask == 0, -100)}
+
+
+def load(seed: int, rank: int) -> tuple[Any, list[Any], list[Any]]:
+    """Return distilgpt2 with adapters, and rows of Go source to train on and to hold out."""
+    words = " ".join(source_text().decode(errors="replace").split())
+    tokens: Any = torch.tensor(transformers.AutoTokenizer.from_pretrained(MODEL)(words, verbose=False).input_ids)
+    common = tokens.bincount().topk(VOCABULARY).indices
+    known, tokens = tokens[torch.isin(tokens, common)].unique(return_inverse=True)
+    model = transformers.AutoModelForCausalLM.from_pretrained(MODEL, resid_pdrop=0.0, embd_pdrop=0.0, attn_pdrop=0.0)
+    embeddings = model.get_input_embeddings().weight.detach()[known]
+    model.resize_token_embeddings(VOCABULARY).weight.data.copy_(embeddings)
+    torch.manual_seed(0)
+    windows = tokens.unfold(0, MAX_TOKENS, MAX_TOKENS)
+    lengths = (MEDIAN_TOKENS * torch.empty(len(windows)).log_normal_(0, SPREAD)).round().clamp(min=3)
+    rows = [windows[i, : int(lengths[i])] for i in torch.randperm(len(windows))]
+    torch.manual_seed(seed)
+    adapters = peft.LoraConfig(r=rank, lora_alpha=rank, target_modules="all-linear", fan_in_fan_out=True)
+    return peft.get_peft_model(model, adapters), rows[HELD_OUT:], rows[:HELD_OUT]
+
+
+def held_out_loss(model: Any, rows: list[Any]) -> float:
+    with torch.no_grad():
+        return float(model.eval()(**collate([row[:MEDIAN_TOKENS] for row in rows])).loss)
+
+
+class Pacer:
+    """Stretches each call of a model. Its gradients become ready evenly over the last two thirds of that time."""
+
+    def __init__(self, model: Any, rows: list[Any], job: Job) -> None:
+        self._job = job
+        widths = [max(map(len, rows[i : i + ROWS])) for i in range(0, len(rows), ROWS)]
+        self._usual = ROWS * sum(widths) / len(widths)
+        self.starts: list[float] = []
+        self.sizes: list[float] = []  # in average micro-batches
+        self._layers = [layer for name, layer in model.named_modules() if name.endswith("lora_A.default")]
+        model.get_input_embeddings().register_forward_pre_hook(self._begin)
+        for i, layer in enumerate(self._layers if job.speed else ()):
+            layer.weight.register_hook(partial(self._wait, 1 - 2 / 3 * i / len(self._layers)))
+
+    def _begin(self, layer: Any, inputs: Any) -> None:
+        if layer.training:
+            self.starts.append(time.monotonic())
+            self.sizes.append(inputs[0].numel() / self._usual)
+
+    def _wait(self, share: float, _: Any) -> None:
+        due = self.starts[-1] + share * self._job.seconds(self.sizes[-1]) / self._job.speed
+        time.sleep(max(due - time.monotonic(), 0))
+
+
+class Compression(transformers.TrainerCallback):
+    """Gives DDP one of its hooks."""
+
+    def __init__(self, trainer: Any, system: str) -> None:
+        self._trainer = trainer
+        self._system = system
+
+    def on_train_begin(self, *_: Any, **__: Any) -> None:
+        register = self._trainer.model_wrapped.register_comm_hook
+        power: Any = powerSGD_hook
+        if self._system == "ddp-fp16":
+            register(None, default_hooks.fp16_compress_hook)
+        elif self._system == "ddp-powersgd":
+            state = power.PowerSGDState(None, POWER_RANK, start_powerSGD_iter=2, orthogonalization_epsilon=1e-8)
+            register(state, power.powerSGD_hook)
+
+
+class Usage(transformers.TrainerCallback):
+    """Records the processor time of this process and of its parent after each step."""
+
+    def __init__(self) -> None:
+        self.seconds: list[tuple[float, float]] = []
+
+    def on_step_end(self, *_: Any, **__: Any) -> None:
+        user, system = Path(f"/proc/{os.getppid()}/stat").read_text().rpartition(")")[2].split()[11:13]
+        self.seconds.append((time.process_time(), (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")))
+
+    def per_step(self) -> list[float]:
+        return [(last - first) / (len(self.seconds) - 1) for first, last in zip(self.seconds[0], self.seconds[-1])]
+
+
+def arguments_of(job: Job) -> Any:
+    return transformers.TrainingArguments(
+        "out",
+        seed=job.seed,
+        max_steps=job.steps,
+        warmup_steps=job.steps // 10,
+        learning_rate=2e-4,
+        per_device_train_batch_size=ROWS,
+        gradient_accumulation_steps=MICRO_BATCHES // int(os.environ.get("WORLD_SIZE", "1")),
+        remove_unused_columns=False,
+        ddp_find_unused_parameters=False,
+        ddp_bucket_cap_mb=1024 if job.system == "ddp-powersgd" else None,  # under gloo, several buckets can cross
+        save_strategy="no",
+        report_to=[],
+        disable_tqdm=True,
+        use_cpu=True,
+    )
+
+
+def main(job: Job) -> None:
+    model, rows, held_out = load(job.seed, job.rank)
+    pacer, usage = Pacer(model, rows, job), Usage()
+    trainer = transformers.Trainer(model, arguments_of(job), collate, rows, callbacks=[usage])
+    if job.system != "alone":
+        trainer.add_callback(MeshCallback() if job.system == "starling" else Compression(trainer, job.system))
+    trainer.train()
+    result = {
+        "began": pacer.starts[0],
+        "ended": time.monotonic(),
+        "sizes": pacer.sizes,
+        "processor": usage.per_step(),
+        "memory": 1024 * resource.getrusage(resource.RUSAGE_SELF).ru_maxrss,
+        "loss": held_out_loss(model, held_out),
+    }
+    Path("result.json").write_text(json.dumps(result))
+
+
+if __name__ == "__main__":
+    main(Job(*json.loads(sys.argv[1])))
