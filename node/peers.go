@@ -123,6 +123,7 @@ func (n *Node) addMembers(s *observe.State) {
 	}
 	own, row := n.ownRow(up), s.Row(s.Peer)
 	row.Self, row.Status, row.Step, row.StepTime, row.Details = true, own.Status, own.Step, own.StepTime, own.Details
+	n.meter.AddSharing(s.Peers)
 }
 
 // wirePaths holds the paths by their number in a wire.Link.

@@ -21,7 +21,9 @@ func (l *loop) updateProgress() {
 	if !clocked {
 		return
 	}
-	l.meter.SetProgress(report.Progress(s))
+	progress := report.Progress(s)
+	progress.SumBits = l.report.SumBits()
+	l.meter.SetProgress(progress)
 	l.inherited.Store(l.machine.Steps() - min(s.Steps, l.machine.Steps()))
 	for _, n := range s.Neighbours {
 		if n.Finished {

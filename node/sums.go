@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/summing"
 	"github.com/starling-ml/starling/node/internal/sums"
@@ -38,7 +38,10 @@ func (n *Node) openSums() {
 	dial := func(ctx context.Context, to consensus.Peer) (io.ReadWriteCloser, error) {
 		return n.mesh.OpenSums(ctx, to)
 	}
-	n.hub = sums.New(summing.Config{Self: n.ID(), Forced: batches == consensus.SharedBatches}, dial, n.options.Log)
+	config := summing.Config{
+		Self: n.ID(), Forced: batches == consensus.SharedBatches, MinBits: gradient.AtLeast(n.config.Train.MinBits),
+	}
+	n.hub = sums.New(config, dial, n.options.Log)
 	n.withoutSums = map[consensus.Peer]bool{}
 }
 
@@ -82,13 +85,16 @@ func (l *loop) updateSums() {
 
 // describeSharing adds what the hub knows to the result of a block, and reports it.
 func (l *loop) describeSharing(r *worker.Result) {
-	if l.hub == nil || !r.Course.Layout.Divisible() {
-		l.report.Division(protocol.Division{})
+	if r.Steps == 0 {
 		return
 	}
-	division, whole := l.hub.LastStep()
-	if division.Shared() {
+	if l.hub == nil || !r.Course.Layout.Divisible() {
+		l.report.Sharing(summing.Report{})
+		return
+	}
+	last, whole := l.hub.LastStep()
+	if last.Division.Shared() {
 		r.Course.Work = whole
 	}
-	l.report.Division(division)
+	l.report.Sharing(last)
 }

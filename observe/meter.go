@@ -27,6 +27,7 @@ type Meter struct {
 	window   tally
 	state    State
 	activity activity
+	sharing  map[string]Sharing
 	warnings map[string]*warning
 	sent     uint64 // totals
 	received uint64

@@ -23,7 +23,7 @@ func (s *State) Print(w io.Writer) error {
 	step := "step"
 	if p := s.Progress; p != nil {
 		step = "local step"
-		fmt.Fprintf(&text, "progress   %s%s\ngain       %s\n", p.Position(), p.Pace(), p.gainWithLimits())
+		fmt.Fprintf(&text, "progress   %s%s\n%s\n", p.Position(), p.Pace(), p.method())
 	}
 	fmt.Fprintf(&text, "%-10s %s %d%s   %s steps/s, %.0f %% of the time waiting\n",
 		s.Status, step, s.Step, s.scores(), Figure(float64(own.StepRate), 3), 100*own.Waiting)

@@ -15,6 +15,9 @@ type Progress struct {
 	Speedup   Number `json:"speedup,omitempty"`     // so far, over the fastest peer alone; 0: not measured yet
 	Gain      Number `json:"gain"`                  // the factor on the learning rate
 
+	// SumBits is the width of the gradients while the peers share batches, and otherwise 0. With 32, sums are exact.
+	SumBits int `json:"sum_bits,omitempty"`
+
 	// These limit the gain.
 	CombinedSpeed Number `json:"combined_speed,omitempty"` // of the training peers, in units of the fastest
 	Interval      Number `json:"exchange_steps,omitempty"` // steps between two exchanges, with their delay; 0: none yet
@@ -41,6 +44,14 @@ func (p Progress) Pace() string {
 		text += fmt.Sprintf("   speed-up %.1fx", p.Speedup)
 	}
 	return text
+}
+
+// method formats the line that says how the peers combine their work.
+func (p Progress) method() string {
+	if p.SumBits > 0 {
+		return fmt.Sprintf("batches    shared, with gradients in %d bits", p.SumBits)
+	}
+	return "gain       " + p.gainWithLimits()
 }
 
 // gainWithLimits formats the gain and what is known of the figures that limit it.

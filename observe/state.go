@@ -71,6 +71,8 @@ type PeerState struct {
 	Weight    Number   `json:"w"`
 	Influence Number   `json:"influence"`
 	Addrs     []string `json:"addrs,omitempty"`
+	// Sharing is set while the peer shares batches with this one.
+	Sharing *Sharing `json:"sharing,omitempty"`
 	Details
 
 	mixed consensus.Time // when its estimate was last used

@@ -35,6 +35,13 @@ func DecodeBF16(frame []byte, n int) ([]float32, error) {
 	return finiteIf(x, decodeBF16(x, frame))
 }
 
+// WidenBF16 fills x with the values of a frame of the same length, and returns it. They need not be finite.
+func WidenBF16(x []float32, frame []byte) []float32 {
+	mustMatch(2*len(x), len(frame))
+	decodeBF16(x, frame)
+	return x
+}
+
 func decodeBF16(x []float32, frame []byte) (peak uint32) {
 	var done int
 	filling(len(x), func(stream bool) {

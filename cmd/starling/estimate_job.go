@@ -19,11 +19,12 @@ type jobFlags struct {
 	steps            int
 	microBatches     int
 	stepTimes, links []string
+	rows             int
 	cpu              bool
 }
 
 // jobFlagNames are their names. The first three are required.
-var jobFlagNames = []string{"parameters", "steps", "step-time", "link", "cpu", "micro-batches"}
+var jobFlagNames = []string{"parameters", "steps", "step-time", "link", "cpu", "micro-batches", "rows"}
 
 func (f *jobFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -32,6 +33,7 @@ func (f *jobFlags) add(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.stepTimes, "step-time", nil, "time of a step, for all machines or for each, as in 1s,1s,3s")
 	flags.StringSliceVar(&f.links, "link", nil, "rate of the slower direction, for all machines or for each (no limit)")
 	flags.IntVar(&f.microBatches, "micro-batches", 1, "micro-batches that the script accumulates in a step")
+	flags.IntVar(&f.rows, "rows", 1, "rows in a micro-batch, if peers may divide them")
 	flags.BoolVar(&f.cpu, "cpu", false, "the script trains on the CPU instead of a GPU")
 }
 
@@ -75,6 +77,7 @@ func (f *jobFlags) job(machines int) (estimate.Job, error) {
 	}
 	job.Params = int(params)
 	job.MicroBatches = f.microBatches
+	job.Rows = f.rows
 	if min(len(f.stepTimes), len(f.links)) > 1 && len(f.stepTimes) != len(f.links) {
 		return job, usage("--step-time has %d values and --link %d: give one for all machines, or one for each",
 			len(f.stepTimes), len(f.links))

@@ -62,13 +62,17 @@ func (g Grain) Occupies(peers int) bool {
 // Pays reports whether a shared step has saved more time than the gain would have. took is its time with the exchange,
 // as a fraction of a whole step at the fastest peer, and portion is that peer's fraction of the batch.
 func (g Grain) Pays(took, portion float64) bool {
-	switch {
-	case portion > maxJudged:
-		return true
-	case g.Rows:
-		return saves(took, portion, smallBatchSaving)
+	return portion > maxJudged || saves(took, portion, g.saving())
+}
+
+// GainTime returns the time that Pays expects of the gain, as a fraction of one machine's.
+func (g Grain) GainTime(portion float64) float64 { return 1 - float64(g.saving()*(1-portion)) }
+
+func (g Grain) saving() float64 {
+	if g.Rows {
+		return smallBatchSaving
 	}
-	return saves(took, portion, largeBatchSaving)
+	return largeBatchSaving
 }
 
 // saves reports whether a time saves a share of what the ideal time would. Both are fractions of a whole step.

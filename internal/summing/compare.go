@@ -30,7 +30,7 @@ func (m *Machine) commonLayout() (layout protocol.Layout, obstacle string) {
 			return layout, OtherData
 		case l.Offer.Total != own.Total:
 			return layout, fmt.Sprintf("the loop ends at step %d at one peer, and at %d at another", own.Total, l.Offer.Total)
-		case l.Offer.Size != own.Size || l.Offer.Parts() != own.Parts():
+		case l.Offer.Shape != own.Shape || l.Offer.Parts() != own.Parts():
 			return layout, "the peers' scripts train different tensors, or read their batches in different ways"
 		}
 	}

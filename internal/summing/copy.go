@@ -91,7 +91,6 @@ func (m *Machine) receiveCopy(l *link, c Copy) {
 		m.disconnect(l)
 		return
 	}
-	m.timeArrival(l, c.Serial, len(c.Data))
 	m.copy.received = append(m.copy.received, c.Data...)
 	if !c.Last {
 		return

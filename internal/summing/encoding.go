@@ -9,12 +9,10 @@ import (
 	"io"
 	"slices"
 
-	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// A message travels as two lengths in u32, an envelope in JSON, and its payload. Values travel as they lie in memory,
-// so a big-endian machine must not use this package.
+// A message travels as two lengths in u32, an envelope in JSON, and its payload.
 const (
 	headerSize  = 8
 	maxEnvelope = 1 << 18
@@ -24,6 +22,7 @@ const (
 type envelope struct {
 	Status *Status `json:",omitempty"`
 	Chunk  *Chunk  `json:",omitempty"`
+	Filler *Filler `json:",omitempty"`
 	Ask    *Ask    `json:",omitempty"`
 	Answer *Answer `json:",omitempty"`
 	Copy   *Copy   `json:",omitempty"`
@@ -40,6 +39,8 @@ func Write(w io.Writer, m Message) error {
 		e.Status = &m
 	case Chunk:
 		e.Chunk = &m
+	case Filler:
+		e.Filler = &m
 	case Ask:
 		e.Ask = &m
 	case Answer:
@@ -92,8 +93,11 @@ func (e envelope) open(payloadSize int) Message {
 	case e.Status != nil:
 		return *e.Status
 	case e.Chunk != nil:
-		e.Chunk.Values = make([]float32, payloadSize/4)
+		e.Chunk.Values.Data = make([]byte, payloadSize)
 		return *e.Chunk
+	case e.Filler != nil:
+		e.Filler.Data = make([]byte, payloadSize)
+		return *e.Filler
 	case e.Ask != nil:
 		return *e.Ask
 	case e.Answer != nil:
@@ -105,9 +109,9 @@ func (e envelope) open(payloadSize int) Message {
 	return nil
 }
 
-func checksumOf(chunks ...[]float32) (sum uint32) {
+func checksumOf(chunks ...[]byte) (sum uint32) {
 	for _, chunk := range chunks {
-		sum = crc32.Update(sum, crc32.IEEETable, floats.Bytes(chunk))
+		sum = crc32.Update(sum, crc32.IEEETable, chunk)
 	}
 	return sum
 }

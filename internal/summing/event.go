@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/stepcost"
 )
 
 // Event is an input of a Machine.
@@ -42,7 +44,7 @@ type Received struct {
 // Sent reports that the link has written a message for which IsBulk holds.
 type Sent struct{ To protocol.Peer }
 
-// Begin says that the trainer is about to read a batch. The machine answers with one Instruction.
+// Begin says that the trainer is about to train a batch. The machine answers with one Instruction.
 type Begin struct {
 	Offer Offer  `json:"offer"`
 	Step  uint64 `json:"step"`  // the position of the batch on the run's clock
@@ -52,11 +54,21 @@ type Begin struct {
 	Probe *Probe `json:"probe"`
 	// Origin is 0 if the trainer's state has changed only as instructed. Otherwise it is a hash of that state.
 	Origin uint64 `json:"origin"`
+	// Sizes is nil unless the trainer has read the batch, and its rows have lengths.
+	Sizes *stepcost.Sizes `json:"sizes"`
+	// Copies is the time in which it has coded and copied vectors since its last Begin.
+	Copies protocol.Duration `json:"copies"`
+}
+
+// Part delivers the next bytes of a task's vector before Submit. There is no answer.
+type Part struct {
+	Data  []byte `json:"-"`
+	Again bool   `json:"again"` // the earlier parts are void, because the gradient has changed
 }
 
 // Submit completes the instruction Train. The machine answers with another.
 type Submit struct {
-	Values  []float32         `json:"-"`       // Offer.Size of them
+	Data    []byte            `json:"-"`       // the rest of the vector; not empty
 	Work    protocol.Duration `json:"work"`    // of the forward and backward passes; 0: unknown
 	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
 	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
@@ -101,8 +113,13 @@ type Instruction struct {
 	Give    bool   `json:"give,omitempty"`     // another peer needs the state after the step
 	OwnData bool   `json:"own_data,omitempty"` // Whole: the same index may mean another sample at other peers
 
-	Sum   [][]float32 `json:"-"` // in consecutive chunks
-	State []byte      `json:"-"`
+	Bits gradient.Bits `json:"bits,omitempty"` // of the vector to submit, or of Sum
+	// Calls replaces Task if it is set, and has the rows of each forward pass. With Trims, those drop their padding.
+	Calls [][]int `json:"calls,omitempty"`
+	Trims bool    `json:"trims,omitempty"`
+
+	Sum   [][]byte `json:"-"` // in consecutive chunks
+	State []byte   `json:"-"`
 }
 
 func (Wake) event()     {}
@@ -112,6 +129,7 @@ func (Unlinked) event() {}
 func (Received) event() {}
 func (Sent) event()     {}
 func (Begin) event()    {}
+func (Part) event()     {}
 func (Submit) event()   {}
 func (Give) event()     {}
 func (Detach) event()   {}

@@ -36,10 +36,11 @@ func (m *Machine) lead() bool {
 	plan := *m.self.Plan
 	m.contribute(&plan)
 	sum := m.collect(&plan)
-	if sum == nil {
+	if sum == nil || !m.round.agenda.finished {
 		return false
 	}
 	m.judge(&plan)
+	plan.Order = nil
 	plan.Tasks = nil
 	m.append(record{Entry: &Entry{Parent: m.self.Head, Plan: plan, Checksum: checksumOf(sum...)}, sum: sum})
 	return true

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/internal/seed"
 )
 
@@ -18,9 +19,10 @@ type link struct {
 	queue    []Message    // bulk messages that wait for the window
 	inFlight int          // those that await Sent
 	offered  map[Key]bool // the chunks of the current round that were queued
+	filled   bool         // it has been sent fillers
 
-	inbox     map[Key][]float32 // chunks of this round and the next
-	burst     burst
+	inbox     map[Key]gradient.Vector // chunks of this round and the next
+	meter     meter
 	movedAt   protocol.Time // when its Head last changed
 	asked     Head          // in the last Ask
 	answer    Answer        // the last one
@@ -37,7 +39,7 @@ const (
 
 func newLink(name protocol.Peer) *link {
 	return &link{
-		name: name, id: ID(seed.Derive(0, string(name))), offered: map[Key]bool{}, inbox: map[Key][]float32{},
+		name: name, id: ID(seed.Derive(0, string(name))), offered: map[Key]bool{}, inbox: map[Key]gradient.Vector{},
 	}
 }
 
@@ -49,7 +51,7 @@ func (l *link) reaches(other *link) bool {
 // beginRound forgets the chunks that a peer at a step has no use for.
 func (l *link) beginRound(step uint64) {
 	clear(l.offered)
-	maps.DeleteFunc(l.inbox, func(k Key, _ []float32) bool { return !k.isDue(step) })
+	maps.DeleteFunc(l.inbox, func(k Key, _ gradient.Vector) bool { return !k.isDue(step) })
 }
 
 func (k Key) isDue(step uint64) bool { return k.Step == step || k.Step == step+1 }
@@ -120,12 +122,18 @@ func (m *Machine) receive(e Received) {
 	}
 	switch message := e.Message.(type) {
 	case Chunk:
+		m.timeArrival(l, PayloadSize(message), message.More)
 		m.receiveChunk(l, message)
+	case Filler:
+		if m.timeArrival(l, len(message.Data), message.More); !message.More {
+			m.endSample(l)
+		}
 	case Ask:
 		m.serve(l, message)
 	case Answer:
 		l.answer = message
 	case Copy:
+		m.timeArrival(l, len(message.Data), !message.Last)
 		m.receiveCopy(l, message)
 	}
 }
@@ -133,11 +141,11 @@ func (m *Machine) receive(e Received) {
 func (m *Machine) receiveChunk(l *link, c Chunk) {
 	switch chunks := m.chunks(); {
 	case !c.isDue(m.self.Head.Step) || m.self.Head.Chain == 0:
-	case c.Index >= chunks.count || len(c.Values) != chunks.length(c.Index) || len(l.inbox) >= maxBacklog*chunks.count:
+	case c.Index >= chunks.count || PayloadSize(c) != chunks.shape(c.Index).Bytes(c.Values.Bits),
+		len(l.inbox) >= maxBacklog*chunks.count:
 		m.disconnect(l)
 	default:
 		l.inbox[c.Key] = c.Values
-		m.timeArrival(l, c.Vector, PayloadSize(c))
 	}
 }
 
@@ -166,9 +174,21 @@ func (m *Machine) flush(l *link) {
 		m.emit(Send{To: l.name, Message: l.told})
 	}
 	for len(l.queue) > 0 && l.inFlight < window {
-		m.emit(Send{To: l.name, Message: l.queue[0]})
+		m.emit(Send{To: l.name, Message: withMore(l.queue[0], len(l.queue) > 1)})
 		l.queue[0] = nil
 		l.queue = l.queue[1:]
 		l.inFlight++
 	}
+}
+
+func withMore(m Message, more bool) Message {
+	switch m := m.(type) {
+	case Chunk:
+		m.More = more
+		return m
+	case Filler:
+		m.More = more
+		return m
+	}
+	return m
 }

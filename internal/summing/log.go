@@ -1,6 +1,10 @@
 package summing
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/internal/gradient"
+)
 
 // log holds the latest sums, for this peer's trainer and for peers that lag. Each follows the one before it, and the
 // last has led to the head.
@@ -11,7 +15,7 @@ type log struct {
 
 type record struct {
 	*Entry
-	sum [][]float32
+	sum [][]byte
 }
 
 // A log holds between minRecords and maxRecords sums, as far as maxLogBytes allows. It keeps spareLogBytes even if no
@@ -36,10 +40,18 @@ func (l *log) after(h Head) record {
 	return record{}
 }
 
-// fitting returns the number of sums in some bytes.
-func (m *Machine) fitting(bytes int) int { return bytes / 4 / max(m.self.Offer.Size, 1) }
+func (m *Machine) bytesOf(records []record) (bytes int64) {
+	for _, r := range records {
+		bytes += int64(m.self.Offer.Bytes(r.Plan.Bits))
+	}
+	return bytes
+}
 
-func (m *Machine) capacity() int { return min(max(m.fitting(maxLogBytes), minRecords), maxRecords) }
+// hasRoom reports whether a log with some records can take another like the last.
+func (m *Machine) hasRoom(records []record) bool {
+	count := len(records)
+	return count < minRecords || count < maxRecords && m.bytesOf(records)+m.bytesOf(records[count-1:]) <= maxLogBytes
+}
 
 // restartLog begins an empty log at a head.
 func (m *Machine) restartLog(h Head) {
@@ -53,6 +65,7 @@ func (m *Machine) restartLog(h Head) {
 func (m *Machine) append(r record) {
 	m.log.records = append(m.log.records, r)
 	m.self.Last = r.Entry
+	m.feedback.endRound(r.Parent.Step)
 	m.moveHead(r.head())
 }
 
@@ -65,11 +78,13 @@ func (m *Machine) moveHead(h Head) {
 	m.self.beginRound(h.Step)
 	for _, l := range m.links {
 		l.beginRound(h.Step)
+		m.endSample(l)
 	}
 }
 
 func (m *Machine) checkFull() {
-	m.self.Full = m.self.Head.Step-m.trainer.next.Step >= uint64(m.capacity())
+	unapplied := int(m.self.Head.Step - m.trainer.next.Step)
+	m.self.Full = !m.hasRoom(m.log.records[len(m.log.records)-unapplied:])
 }
 
 // trimLog drops the sums that no peer will ask for. It keeps all that the trainer has yet to apply.
@@ -79,8 +94,9 @@ func (m *Machine) trimLog() {
 		needed = min(needed, max(l.Head.Step, l.Want.Step))
 	}
 	for records := &m.log.records; len(*records) > 0; *records = slices.Delete(*records, 0, 1) {
-		useful := (*records)[0].Parent.Step >= needed || len(*records) <= m.fitting(spareLogBytes)
-		if useful && len(*records) <= m.capacity() {
+		oldest := (*records)[0].Parent.Step
+		useful := oldest >= needed || m.bytesOf(*records) <= spareLogBytes
+		if oldest >= m.trainer.next.Step || useful && m.hasRoom((*records)[1:]) {
 			return
 		}
 	}
@@ -147,8 +163,8 @@ func (m *Machine) serve(l *link, ask Ask) {
 		r = record{}
 	}
 	m.emit(Send{To: l.name, Message: Answer{Parent: ask.Parent, Entry: r.Entry}})
-	for i, values := range r.sum {
+	for i, data := range r.sum {
 		key := Key{Step: r.Parent.Step, Vector: r.Plan.vector(r.Parent), Index: i}
-		l.queue = append(l.queue, Chunk{Key: key, Values: values})
+		l.queue = append(l.queue, Chunk{Key: key, Values: gradient.Vector{Bits: r.Plan.Bits, Data: data}})
 	}
 }

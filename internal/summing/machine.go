@@ -3,7 +3,7 @@
 // peer's lifecycle, whose recipe exchanges nothing meanwhile.
 //
 // The peers replicate a log of sums. A leader divides the next batch into tasks (plan.go). Trainers submit their
-// gradients (trainer.go), and each peer with a task sums a slice of them and sends it to all (round.go). When the
+// gradients (task.go), and each peer with a task sums a slice of them and sends it to all (round.go). When the
 // leader has every slice, it appends the sum to its log, and the others verify and append it too (log.go).
 //
 // There is no quorum, because the survivor of two peers must go on. A partition therefore forks the log. Each fork is a
@@ -20,12 +20,14 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
 )
 
 // Config configures a Machine.
 type Config struct {
-	Self   protocol.Peer
-	Forced bool // the peers share batches however little time that saves
+	Self    protocol.Peer
+	Forced  bool          // the peers share batches however little time that saves
+	MinBits gradient.Bits // the narrowest code that this peer allows; 0: any
 }
 
 // Machine is one peer. It is not safe for concurrent use, and no vector in an event or effect may be modified.
@@ -45,12 +47,15 @@ type Machine struct {
 	round    round
 	copy     copying
 	verdict  verdict
+	adder    gradient.Adder
+	feedback feedback
 	division protocol.Division // of the last step
 }
 
 // New returns the machine of a peer without links.
 func New(c Config) *Machine {
-	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never}
+	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never, feedback: newFeedback()}
+	m.self.MinBits = c.MinBits
 	m.regroup()
 	return m
 }
@@ -59,6 +64,7 @@ func New(c Config) *Machine {
 func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
 	clear(m.effects)
 	m.effects = m.effects[:0]
+	m.account(now.Sub(m.now))
 	m.now = now
 	if sent, ok := ev.(Sent); ok {
 		m.handleSent(sent.To)
@@ -85,6 +91,8 @@ func (m *Machine) dispatch(ev Event) {
 		m.receive(e)
 	case Begin:
 		m.handleBegin(e)
+	case Part:
+		m.handlePart(e)
 	case Submit:
 		m.handleSubmit(e)
 	case Give:
@@ -105,6 +113,7 @@ func (m *Machine) advance() {
 		return
 	}
 	m.checkDrift()
+	m.sendFillers()
 	for {
 		m.wake = protocol.Never
 		progressed := m.self.follows() && m.extendLog()

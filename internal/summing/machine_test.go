@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/stepcost"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
@@ -18,6 +20,10 @@ func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			repeats := seed%2 == 0
 			n := newNetwork(t, seed, 2+int(seed/2%4), repeats)
+			if repeats && seed%3 > 0 {
+				n.withRows()
+			}
+			n.peers[0].retracts = seed%5 < 2
 			const faults = 5
 			for range faults {
 				pair := n.random.Perm(len(n.peers))
@@ -83,7 +89,7 @@ func TestASumWithOtherBytesIsNotApplied(t *testing.T) {
 	n := newNetwork(t, 1, 2, true)
 	n.after(protocol.Second, func() {
 		p := n.peers[slices.IndexFunc(n.peers, func(p *testPeer) bool { return p.self.Plan == nil })]
-		p.attemptOf(p.leader().Plan).sum = [][]float32{make([]float32, minChunk)}
+		p.attemptOf(p.leader().Plan).sum = [][]byte{make([]byte, 4*minChunk)}
 	})
 	n.run()
 	n.requireMissed(0)
@@ -113,20 +119,24 @@ func TestCoverHasTheMostParts(t *testing.T) {
 
 // FuzzMessages passes what Read accepts to a peer in the middle of a step. All that it sends must stay valid.
 func FuzzMessages(f *testing.F) {
-	offer := Offer{Size: 2, MicroBatches: 2, Repeats: true}
+	offer := Offer{Shape: gradient.Shape{Size: 2}, MicroBatches: 2, Repeats: true}
 	begin := Begin{Offer: offer, Probe: &Probe{Weights: []float32{1}}, Origin: 1}
 	head, own, other := Head{Chain: hash(1, 0, 0)}, newLink("a").id, newLink("b").id
 	terms := []Task{{own, Range{0, 1}}, {other, Range{1, 1}}}
-	plan := Plan{Unit: 1, Tasks: terms, Terms: terms, Members: []ID{other, own}}
+	plan := Plan{Unit: 1, Tasks: terms, Terms: terms, Members: []ID{other, own}, Editions: []uint64{0, 0}, Bits: 4}
+	values := gradient.Vector{Bits: 4, Data: make([]byte, 8)}
 	entry := &Entry{Parent: head, Plan: plan}
 	idle := Status{Links: &[]ID{own}, Head: head, At: head, Offer: offer, Phase: Waiting}
 	idle.Results = &[]Result{{Range: Range{1, 1}}}
+	idle.Sizes = &stepcost.Sizes{Padded: []int{3, 4}, Trimmed: []int{2, 4}}
+	idle.Rates = &[]Rate{{own, 1}}
 	leads, ahead := idle, idle
 	leads.Plan = &plan
+	plan.Order = []int{1, 0}
 	ahead.Head, ahead.Last = entry.head(), entry
 	for _, messages := range [][]Message{
-		{idle, Chunk{Key{Vector: terms[1].vector(head)}, []float32{1, 2}}, Ask{head}},
-		{leads, Chunk{Key{Vector: plan.vector(head)}, []float32{1, 2}}, ahead},
+		{idle, Chunk{Key{Vector: plan.term(terms[1], head)}, values, true}, Filler{Data: []byte{1}}, Ask{head}},
+		{leads, Chunk{Key{Vector: plan.vector(head)}, values, false}, ahead},
 		{ahead, Answer{Parent: head}, Copy{Serial: 1, Head: ahead.Head, Last: true, Data: []byte{1}}},
 	} {
 		var encoded bytes.Buffer
@@ -151,7 +161,7 @@ func FuzzMessages(f *testing.F) {
 					t.Fatalf("it sends %+v", s.Message)
 				}
 				if instruction, _ := effect.(Instruction); instruction.Action == Train {
-					events = slices.Insert(events, i+1, Event(Submit{Values: []float32{3, 4}, Work: 1, Repeats: true}))
+					events = slices.Insert(events, i+1, Event(Submit{Data: values.Data, Work: 1, Repeats: true}))
 				}
 			}
 		}

@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/stepcost"
 )
 
-// Message is sent from one peer to another. It is one of Status, Chunk, Ask, Answer and Copy.
+// Message is sent from one peer to another. It is one of Status, Chunk, Filler, Ask, Answer and Copy.
 type Message interface{ valid() bool }
 
 // Limits of a message.
@@ -52,7 +53,8 @@ func (h Head) valid() bool { return max(h.Step, h.Depth) <= protocol.MaxPosition
 
 // Offer describes the full batch of a trainer.
 type Offer struct {
-	Size         int    `json:"size"` // of the vector that it submits
+	gradient.Shape // of the vector that it submits
+
 	MicroBatches int    `json:"micro_batches"`
 	Rows         int    `json:"rows,omitempty"`    // in all of them; 0: unknown
 	Splits       bool   `json:"splits,omitempty"`  // it can train some of the rows of a micro-batch
@@ -70,12 +72,13 @@ func (o Offer) layout() protocol.Layout {
 }
 
 func (o Offer) valid() bool {
-	return o.Size > 0 && int64(o.Size) <= MaxSize && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
+	return o.Valid() && int64(o.Size) <= MaxSize && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
 }
 
 // Valid reports whether all numbers are within their limits.
 func (b Begin) Valid() bool {
-	return b.Offer.valid() && max(b.Step, b.Clock, b.Depth) < protocol.MaxPosition && b.Probe.valid()
+	return b.Offer.valid() && max(b.Step, b.Clock, b.Depth) < protocol.MaxPosition && b.Probe.valid() &&
+		b.Sizes.Valid(b.Offer.Parts())
 }
 
 // Probe holds what trainers compare before a step.
@@ -89,7 +92,7 @@ type Probe struct {
 
 func (p *Probe) valid() bool { return p == nil || max(len(p.Weights), len(p.Data)) <= maxProbe }
 
-// Range is a part of a batch; see Offer.Parts.
+// Range is a part of a batch; see Offer.Parts and Plan.Order.
 type Range struct {
 	First int `json:"first"`
 	Count int `json:"count"`
@@ -109,15 +112,21 @@ type Task struct {
 
 // Plan is the leader's decision about the sum that follows its head.
 type Plan struct {
-	Unit    int    // the parts in the smallest task
-	Tasks   []Task // those of backups overlap others
-	Terms   []Task // whose gradients are added, in this order; empty while that is undecided
-	Members []ID   // who is sent the sum
+	Unit     int           // the parts in the smallest task
+	Order    []int         `json:",omitempty"` // of the parts, to which the ranges refer; empty for that of the batch
+	Tasks    []Task        // those of backups overlap others
+	Terms    []Task        // whose gradients are added, in this order; empty while that is undecided
+	Members  []ID          // who is sent the sum
+	Editions []uint64      // of the members' gradients
+	Exempt   []ID          `json:",omitempty"` // those that sum no slice although they have a term
+	Bits     gradient.Bits // of the sum, and of the gradients that have yet to begin
 }
 
 func (p *Plan) equal(other *Plan) bool {
 	return other != nil && p.Unit == other.Unit && slices.Equal(p.Tasks, other.Tasks) &&
-		slices.Equal(p.Terms, other.Terms) && slices.Equal(p.Members, other.Members)
+		slices.Equal(p.Terms, other.Terms) && slices.Equal(p.Members, other.Members) && p.Bits == other.Bits &&
+		slices.Equal(p.Order, other.Order) && slices.Equal(p.Editions, other.Editions) &&
+		slices.Equal(p.Exempt, other.Exempt)
 }
 
 func (p *Plan) within(parts int) bool {
@@ -125,14 +134,18 @@ func (p *Plan) within(parts int) bool {
 		return true
 	}
 	outside := func(t Task) bool { return !t.within(parts) }
+	isOrder := len(p.Order) == 0 ||
+		len(p.Order) == parts && slices.Equal(slices.Sorted(slices.Values(p.Order)), stepcost.Rows(nil, 0, parts))
 	return p.Unit > 0 && p.Unit <= parts && len(p.Members) <= MaxPeers && max(len(p.Tasks), len(p.Terms)) <= maxTasks &&
-		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside)
+		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside) && isOrder &&
+		len(p.Order) <= stepcost.MaxSizedRows && len(p.Editions) == len(p.Members) && len(p.Exempt) <= MaxPeers &&
+		p.Bits.Valid()
 }
 
 // Entry describes a sum in the log.
 type Entry struct {
 	Parent   Head
-	Plan     Plan // without Tasks
+	Plan     Plan // without Order and Tasks
 	Checksum uint32
 }
 
@@ -152,14 +165,30 @@ const (
 // Result is a gradient that a peer holds.
 type Result struct {
 	Range
-	Work   protocol.Duration
-	Faulty bool `json:",omitempty"`
+	Work   protocol.Duration // see Submit
+	Took   protocol.Duration // from the instruction on
+	Faulty bool              `json:",omitempty"`
+}
+
+// Speed is what a trainer has measured. It is zero before its first task.
+type Speed struct {
+	Cost      protocol.Cost
+	CallShare float64           // see stepcost.Trainer
+	Whole     protocol.Duration // like Cost.Work, but known to hold for whole micro-batches; 0: not yet
+}
+
+// Rate is what a peer receives from another in a second.
+type Rate struct {
+	From  ID
+	Bytes uint64
 }
 
 // Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
 type Status struct {
-	Links    *[]ID  // that are up and in its view
-	Obstacle string `json:",omitempty"` // why no peer may share batches
+	Links    *[]ID         // that are up and in its view
+	Obstacle string        `json:",omitempty"` // why no peer may share batches
+	MinBits  gradient.Bits `json:",omitempty"` // see Config
+	Rates    *[]Rate       `json:",omitempty"`
 
 	Head Head    // of its log
 	Last *Entry  `json:",omitempty"` // that has led to Head
@@ -168,25 +197,31 @@ type Status struct {
 	Want Request `json:",omitzero"`
 
 	// The remaining fields describe its trainer.
-	Offer   Offer `json:",omitzero"`
-	Phase   Phase
-	At      Head // its state, which is Head or precedes it
-	Cost    protocol.Cost
-	Whole   protocol.Duration // like Cost.Work, but only from whole micro-batches; 0: not timed twice
-	Faulty  bool              `json:",omitempty"` // its last result was
-	Probe   *Probe            `json:",omitempty"` // from its last Begin
-	Probed  uint64            // At.Chain at that time
-	Doing   Range             `json:",omitzero"`
-	Results *[]Result         `json:",omitempty"` // in the step at At
-	Spent   bool              `json:",omitempty"` // it takes no further task in that step
+	Offer Offer `json:",omitzero"`
+	Phase Phase
+	At    Head // its state, which is Head or precedes it
+	Speed
+	Usage   Usage
+	Sizes   *stepcost.Sizes `json:",omitempty"` // from its last Begin
+	Faulty  bool            `json:",omitempty"` // its last result was
+	Probe   *Probe          `json:",omitempty"` // from its last Begin
+	Probed  uint64          // At.Chain at that time
+	Doing   Range           `json:",omitzero"`
+	Results *[]Result       `json:",omitempty"` // in the step at At
+	Spent   bool            `json:",omitempty"` // it takes no further task in that step
+	Order   uint64          `json:",omitempty"` // a hash of the Plan.Order to which Doing and Results refer
+	// Edition changes when it withdraws a gradient of which it may have sent chunks.
+	Edition uint64 `json:",omitempty"`
 }
 
 func (s Status) valid() bool {
 	inTime := func(d protocol.Duration) bool { return d >= 0 && d <= maxTime }
 	parts := s.Offer.Parts()
-	malformed := func(r Result) bool { return !r.within(parts) || !inTime(r.Work) }
+	malformed := func(r Result) bool { return !r.within(parts) || !inTime(r.Work) || !inTime(r.Took) }
 	hasOffer := s.Offer.valid() || s.Offer == Offer{} && s.Phase == Absent
-	return hasOffer && s.Phase >= Absent && s.Phase <= Working && isText(s.Obstacle) &&
+	hasCosts := s.CallShare >= 0 && s.CallShare <= maxCallShare && s.Sizes.Valid(parts) && s.Usage.valid() &&
+		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid())
+	return hasOffer && hasCosts && s.Phase >= Absent && s.Phase <= Working && isText(s.Obstacle) &&
 		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
 		inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && (s.Phase != Working || s.Doing.within(parts)) &&
 		len(items(s.Results)) <= maxTasks && !slices.ContainsFunc(items(s.Results), malformed)
@@ -205,6 +240,11 @@ func (s *Status) wholeStep() protocol.Duration {
 		return 0
 	}
 	return s.Cost.Fixed + cmp.Or(s.Whole, s.Cost.Work)
+}
+
+func (s *Status) trainer() stepcost.Trainer {
+	share := cmp.Or(s.CallShare, stepcost.UsualCallShare)
+	return stepcost.Trainer{Cost: s.Cost, MicroBatches: s.Offer.MicroBatches, CallShare: share}
 }
 
 func items[T any](list *[]T) []T {
@@ -231,10 +271,19 @@ type Key struct {
 // Chunk is a part of a gradient or of a sum.
 type Chunk struct {
 	Key
-	Values []float32 `json:"-"`
+	Values gradient.Vector
+	More   bool `json:",omitempty"` // the next bulk message is queued already
 }
 
-func (c Chunk) valid() bool { return c.Index >= 0 && len(c.Values) > 0 }
+func (c Chunk) valid() bool { return c.Index >= 0 && c.Values.Bits.Valid() && len(c.Values.Data) > 0 }
+
+// Filler only measures a link.
+type Filler struct {
+	More bool   `json:",omitempty"` // as in a Chunk
+	Data []byte `json:"-"`
+}
+
+func (f Filler) valid() bool { return len(f.Data) > 0 }
 
 // Ask requests the sum that follows a head.
 type Ask struct{ Parent Head }
@@ -268,7 +317,9 @@ func PayloadSize(m Message) int { return len(payloadOf(m)) }
 func payloadOf(m Message) []byte {
 	switch m := m.(type) {
 	case Chunk:
-		return floats.Bytes(m.Values)
+		return m.Values.Data
+	case Filler:
+		return m.Data
 	case Copy:
 		return m.Data
 	}

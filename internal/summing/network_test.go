@@ -12,6 +12,8 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/stepcost"
 )
 
 const (
@@ -28,6 +30,7 @@ type network struct {
 	agenda []action
 	peers  []*testPeer
 	pipes  map[[2]*testPeer]*pipe // by sender and receiver
+	sized  bool                   // the parts are rows of unequal length
 }
 
 type action struct {
@@ -49,6 +52,13 @@ type testPeer struct {
 	dead    bool
 	actions map[Action]int
 	wake    protocol.Time
+
+	call     protocol.Duration // the fixed time of a forward pass
+	retracts bool              // it first sends a wrong gradient
+	rate     float64           // of its uplink, in bytes per second; 0: no limit
+	free     protocol.Time     // when that has sent all
+	sent     int
+	bits     []gradient.Bits // of its sums
 }
 
 func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
@@ -58,7 +68,7 @@ func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 		name := protocol.Peer(fmt.Sprint("p", i))
 		n.peers = append(n.peers, &testPeer{
 			Machine: New(Config{Self: name, Forced: true}), name: name, actions: map[Action]int{},
-			offer:  Offer{Size: 2*minChunk + testParts, MicroBatches: testParts, Repeats: repeats, Eager: !repeats},
+			offer:  Offer{Shape: shapeOf(2 * minChunk), MicroBatches: testParts, Repeats: repeats, Eager: !repeats},
 			counts: make([]float32, testSteps*testParts),
 		})
 	}
@@ -67,9 +77,34 @@ func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 		for _, q := range n.peers[:i] {
 			n.link(p, q)
 		}
-		n.begin(p, 1)
+		n.after(0, func() { n.begin(p, 1) })
 	}
 	return n
+}
+
+func shapeOf(coded int) gradient.Shape { return gradient.Shape{Size: coded + testParts, Coded: coded} }
+
+// withRows gives each step three micro-batches of two rows.
+func (n *network) withRows() {
+	n.sized = true
+	for _, p := range n.peers {
+		p.offer.MicroBatches, p.offer.Rows, p.offer.Splits = testParts/2, testParts, true
+	}
+}
+
+const meanTokens = 10 // of a row, which then takes partTime
+
+func (n *network) sizes(step uint64) *stepcost.Sizes {
+	if !n.sized {
+		return nil
+	}
+	s, random := &stepcost.Sizes{}, rand.New(rand.NewPCG(step, 1))
+	for range testParts / 2 {
+		a, b := 3+random.IntN(15), 3+random.IntN(15)
+		s.Trimmed = append(s.Trimmed, a, b)
+		s.Padded = append(s.Padded, max(a, b), max(a, b))
+	}
+	return s
 }
 
 func (n *network) viewOf(p *testPeer) View {
@@ -155,7 +190,7 @@ func (n *network) send(p, q *testPeer, m Message) {
 	}
 	ends := [2]*testPeer{p, q}
 	if l := n.pipes[ends]; l != nil {
-		l.arrival = max(l.arrival, n.now.Add(n.upTo(partTime/4)))
+		l.arrival = max(l.arrival, n.arrival(p, PayloadSize(m)))
 		n.after(l.arrival.Sub(n.now), func() {
 			if n.pipes[ends] != l {
 				return
@@ -167,22 +202,35 @@ func (n *network) send(p, q *testPeer, m Message) {
 	}
 }
 
+func (n *network) arrival(from *testPeer, size int) protocol.Time {
+	from.sent += size
+	if from.rate == 0 {
+		return n.now.Add(n.upTo(partTime / 4))
+	}
+	from.free = max(from.free, n.now).Add(protocol.Second.Times(float64(size) / from.rate))
+	return from.free
+}
+
 func (n *network) begin(p *testPeer, origin uint64) {
 	if p.head.Step == testSteps {
 		n.step(p, Detach{})
 		return
 	}
 	probe := &Probe{Weights: []float32{1 + p.offset}, Tolerance: float32Tolerance}
-	n.step(p, Begin{Offer: p.offer, Step: p.head.Step, Depth: p.head.Depth, Probe: probe, Origin: origin})
+	n.step(p, Begin{
+		Offer: p.offer, Step: p.head.Step, Depth: p.head.Depth, Probe: probe, Origin: origin, Sizes: n.sizes(p.head.Step),
+	})
 }
 
 func (n *network) obey(p *testPeer, i Instruction) {
 	switch p.actions[i.Action]++; i.Action {
 	case Train:
-		n.train(p, i.Task)
+		n.train(p, i)
 		return
 	case Apply:
-		sum := slices.Concat(i.Sum...)
+		sum := make([]float32, p.offer.Size)
+		copy(floats.Bytes(sum), p.recode(slices.Concat(i.Sum...), i.Bits, gradient.Exact))
+		p.bits = append(p.bits, i.Bits)
 		if !p.broken && !slices.Equal(sum[:testParts], sum[len(sum)-testParts:]) {
 			n.t.Errorf("the chunks of step %d at %s are of different sums", p.head.Step, p.name)
 		}
@@ -199,17 +247,46 @@ func (n *network) obey(p *testPeer, i Instruction) {
 	n.after(n.upTo(partTime/10), func() { n.begin(p, 0) })
 }
 
-func (n *network) train(p *testPeer, task Range) {
+func (p *testPeer) recode(data []byte, from, to gradient.Bits) []byte {
+	return new(gradient.Adder).Add(p.offer.Shape, []gradient.Vector{{Bits: from, Data: data}}, to).Data
+}
+
+func (n *network) work(p *testPeer, i Instruction) (work protocol.Duration) {
+	if i.Calls == nil {
+		return (partTime + n.upTo(partTime/4)).Times(float64(i.Task.Count))
+	}
+	sizes := n.sizes(p.head.Step)
+	for _, rows := range i.Calls {
+		width := sizes.Padded[rows[0]]
+		if i.Trims {
+			width = max(sizes.Trimmed[rows[0]], sizes.Trimmed[rows[len(rows)-1]])
+		}
+		work += p.call + partTime.Times(float64(width*len(rows))/meanTokens)
+	}
+	return work
+}
+
+// train sends a part of the gradient half-way through the task.
+func (n *network) train(p *testPeer, i Instruction) {
 	value := float32(1)
 	if p.broken {
 		value = float32(math.NaN())
 	}
-	submit := Submit{Values: make([]float32, p.offer.Size), Faulty: p.broken, Repeats: p.offer.Repeats}
-	for part := task.First; part < task.end(); part++ {
-		submit.Values[part] = value
-		submit.Values[p.offer.Size-testParts+part] = value
-		submit.Work += partTime + n.upTo(partTime/4)
+	values, parts := make([]float32, p.offer.Size), slices.Concat(i.Calls...)
+	if i.Calls == nil {
+		parts = stepcost.Rows(nil, i.Task.First, i.Task.Count)
 	}
+	for _, part := range parts {
+		values[part] = value
+		values[p.offer.Coded+part] = value
+	}
+	data := p.recode(floats.Bytes(values), gradient.Exact, i.Bits)
+	early := n.random.IntN(len(data))
+	submit := Submit{Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
+	if p.retracts {
+		n.step(p, Part{Data: make([]byte, len(data)-1)})
+	}
+	n.after(submit.Work/2, func() { n.step(p, Part{Data: data[:early], Again: p.retracts}) })
 	n.after(submit.Work+p.delay, func() { n.step(p, submit) })
 	p.delay = 0
 }

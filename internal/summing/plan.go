@@ -5,18 +5,22 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/internal/gradient"
 )
 
 // agenda is the leader's record of a round. It never withdraws a late task: backups train the same parts, and the first
 // results that cover the batch exactly once become the terms.
 type agenda struct {
-	unit     int
+	opened   protocol.Time
+	unit     int // these four are as in a Plan
+	order    []int
+	bits     gradient.Bits
+	exempt   []ID
 	tasks    []assignment
 	terms    []Task
 	begun    bool              // a trainer has begun the step
 	expected protocol.Duration // of the longest task in the first division
-	repaired bool              // there has been another division
+	finished bool              // the trainers have submitted all terms
 }
 
 type assignment struct {
@@ -65,7 +69,8 @@ func (m *Machine) plan(members []*link) *Plan {
 	default:
 		s = m.fillGaps(s, members)
 	}
-	p := &Plan{Unit: a.unit, Terms: a.terms}
+	a.finished = containsAll(s.finished, a.terms)
+	p := &Plan{Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Bits: max(a.bits, m.minBits())}
 	for _, t := range a.tasks {
 		if slices.Contains(a.terms, t.Task) || slices.Contains(s.pending, t.Task) || slices.Contains(s.late, t.Task) {
 			p.Tasks = append(p.Tasks, t.Task)
@@ -73,6 +78,7 @@ func (m *Machine) plan(members []*link) *Plan {
 	}
 	for _, l := range members {
 		p.Members = append(p.Members, l.id)
+		p.Editions = append(p.Editions, l.Edition)
 	}
 	return p
 }
@@ -82,11 +88,17 @@ func containsAll(tasks, terms []Task) bool {
 	return len(terms) > 0 && !slices.ContainsFunc(terms, func(t Task) bool { return !slices.Contains(tasks, t) })
 }
 
-// newAgenda takes over the tasks that an earlier leader has given out.
+// newAgenda takes over the tasks that an earlier leader has given out, if they have the order of this peer's own.
 func (m *Machine) newAgenda(members []*link) *agenda {
-	a := &agenda{unit: m.self.Offer.Parts() / m.grain(members).Parts}
+	a := &agenda{opened: m.now, unit: 1, bits: cmp.Or(m.trainer.applied, gradient.Exact)}
+	if layout := m.nextLayout(members); !layout.Splits || layout.Rows > protocol.MaxMicroBatches {
+		a.unit = m.self.Offer.Parts() / layout.MicroBatches
+	}
+	if m.self.At == m.self.Head {
+		a.order = m.trainer.order
+	}
 	for _, l := range members {
-		if l.At == m.self.Head && l.Phase == Working {
+		if l.At == m.self.Head && l.Phase == Working && l.Order == orderID(a.order) {
 			a.tasks = append(a.tasks, assignment{Task: Task{Peer: l.id, Range: l.Doing}, since: m.now})
 		}
 	}
@@ -95,7 +107,7 @@ func (m *Machine) newAgenda(members []*link) *agenda {
 
 // resultsOf returns the gradients that a peer holds for the next sum.
 func (m *Machine) resultsOf(l *link) []Result {
-	if l.At != m.self.Head {
+	if l.At != m.self.Head || l.Results == nil || l.Order != orderID(m.round.agenda.order) {
 		return nil
 	}
 	return items(l.Results)
@@ -137,7 +149,7 @@ func (m *Machine) survey(members []*link) (s survey) {
 	for _, l := range s.sound {
 		for _, r := range m.resultsOf(l) {
 			s.finished = append(s.finished, Task{Peer: l.id, Range: r.Range})
-			longest = max(longest, r.Work, 1)
+			longest = max(longest, r.Took, 1)
 		}
 	}
 	s.limit = lateFactor*longest + minDelay
@@ -208,7 +220,13 @@ func (m *Machine) fillGaps(s survey, members []*link) survey {
 		if len(missing) == 0 || len(takers) == 0 || len(s.late) > 0 && !slices.ContainsFunc(takers, isIdle) {
 			break
 		}
-		m.divide(missing[0], takers, s.pending)
+		if len(a.tasks) > 0 || len(s.finished) > 0 {
+			m.repair(missing[0], takers, s.pending)
+		} else if batch, known := m.nextBatch(members); known {
+			m.divide(batch, takers, members)
+		} else {
+			break
+		}
 		s = m.survey(members)
 	}
 	if hoped := cover(slices.Concat(s.finished, s.pending, s.late)); len(gaps(hoped, parts)) > 0 {
@@ -217,39 +235,4 @@ func (m *Machine) fillGaps(s survey, members []*link) survey {
 		a.terms = hoped
 	}
 	return s
-}
-
-// divide gives a range to some peers, so that the last one finishes as early as possible.
-func (m *Machine) divide(r Range, takers []*link, pending []Task) {
-	a, parts := m.round.agenda, float64(m.self.Offer.Parts())
-	unit := a.unit
-	if r.Count%unit != 0 { // an earlier leader had another
-		unit = r.Count
-	}
-	var slowest protocol.Duration // stands for a peer that has not timed a task
-	for _, l := range takers {
-		slowest = max(slowest, l.Cost.Work)
-	}
-	costs := make([]protocol.Cost, len(takers))
-	for i, l := range takers {
-		work := cmp.Or(l.Cost.Work, slowest, protocol.Second)
-		costs[i] = protocol.Cost{Fixed: l.Cost.Fixed, Work: work.Times(float64(r.Count) / parts)}
-		for _, t := range filter(pending, func(t Task) bool { return t.Peer == l.id }) {
-			costs[i].Fixed += work.Times(float64(t.Count) / parts)
-		}
-	}
-	a.repaired = len(a.tasks) > 0
-	portions := shard.Apportion(r.Count/unit, costs)
-	for k := range takers { // the order rotates, so that each script sees every index of a micro-batch
-		i := (k + int(m.self.Head.Step%uint64(len(takers)))) % len(takers)
-		if portions[i].Count == 0 {
-			continue
-		}
-		task := Task{Peer: takers[i].id, Range: Range{First: r.First, Count: portions[i].Count * unit}}
-		r.First = task.end()
-		a.tasks = append(a.tasks, assignment{Task: task, since: m.now})
-		if !a.repaired && slowest > 0 {
-			a.expected = max(a.expected, costs[i].For(portions[i].Fraction()))
-		}
-	}
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
 )
 
 // Replica is the trainer's side of the conversation for a trainer in Go. Its vector is the gradient, followed by the
-// loss. Its state is the parameters, followed by the optimizer's moments.
+// loss, and is never rounded. Its state is the parameters, followed by the optimizer's moments.
 type Replica struct {
 	// Depth is that of the trainer's state. The driver sets it after a restart.
 	Depth uint64
@@ -39,8 +40,8 @@ func (r *Replica) Begin(t train.Trainer, block protocol.Train) (Begin, bool) {
 	r.trainer, _ = t.(train.Summer)
 	r.block = block
 	r.offer = Offer{
-		Size: len(block.Params) + 1, MicroBatches: layout.MicroBatches, Rows: layout.Rows, Splits: layout.Splits,
-		Repeats: true,
+		Shape: gradient.Shape{Size: len(block.Params) + 1}, MicroBatches: layout.MicroBatches, Rows: layout.Rows,
+		Splits: layout.Splits, Repeats: true,
 	}
 	b := r.request()
 	if slices.Equal(r.params, block.Params) {
@@ -79,7 +80,7 @@ func (r *Replica) probe() *Probe {
 func (r *Replica) Describe() Begin {
 	b := r.request()
 	b.Probe = r.probe()
-	b.Origin = hash(uint64(checksumOf(r.block.Params, r.trainer.Moments())))
+	b.Origin = hash(uint64(checksumOf(floats.Bytes(r.block.Params), floats.Bytes(r.trainer.Moments()))))
 	return b
 }
 
@@ -94,7 +95,7 @@ func (r *Replica) Train(task Range) Submit {
 	r.trainer.Take(task.First, task.Count, r.offer.Parts())
 	values[last] = r.trainer.Gradient(r.block.Params, values[:last])
 	values = vec.Scaled(float32(r.Fraction(task)), values)
-	return Submit{Values: values, Faulty: !vec.Finite(values), Repeats: true}
+	return Submit{Data: floats.Bytes(values), Faulty: !vec.Finite(values), Repeats: true}
 }
 
 func (r *Replica) follow() (rate float64) { return r.trainer.Follow(float64(r.request().Step), 1) }
@@ -112,7 +113,8 @@ func (r *Replica) Finish(i Instruction) (protocol.Trained, bool) {
 	}
 	switch {
 	case i.Action == Apply:
-		sum := slices.Concat(i.Sum...)
+		sum := make([]float32, r.offer.Size)
+		copy(floats.Bytes(sum), slices.Concat(i.Sum...))
 		done.Loss = sum[len(params)]
 		r.trainer.Apply(params, sum[:len(params)])
 	case len(i.State) == 4*(len(params)+len(moments)):

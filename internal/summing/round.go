@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/vec"
+	"github.com/starling-ml/starling/internal/gradient"
 )
 
 // round is the work on the sum that follows the head.
@@ -18,13 +18,16 @@ type round struct {
 // hold its inputs and results.
 type attempt struct {
 	vector  uint64
-	shipped []Range     // this peer's terms that it has sent to the owners
-	summed  int         // it has summed those of the first chunks that it owns
-	sum     [][]float32 // the first chunks, as far as they have arrived
+	shipped map[Range]int // the chunks of this peer's terms that it has sent to the owners
+	summed  int           // it has summed those of the first chunks that it owns
+	sum     [][]byte      // the first chunks, as far as they have arrived
 }
 
 // chunking cuts a vector into chunks of one size, except for the last.
-type chunking struct{ values, size, count int }
+type chunking struct {
+	whole       gradient.Shape
+	size, count int
+}
 
 const (
 	// evenChunks is a number of chunks that most numbers of peers divide evenly.
@@ -36,30 +39,46 @@ const (
 func (m *Machine) chunks() chunking {
 	values := m.self.Offer.Size
 	size := min(max((values+evenChunks-1)/evenChunks, minChunk), maxChunk)
-	return chunking{values: values, size: size, count: (values + size - 1) / size}
+	size = (size + gradient.Block - 1) / gradient.Block * gradient.Block
+	return chunking{whole: m.self.Offer.Shape, size: size, count: (values + size - 1) / size}
 }
 
-func (c chunking) length(index int) int { return min(c.size, c.values-index*c.size) }
+func (c chunking) shape(index int) gradient.Shape { return c.whole.Slice(index*c.size, c.size) }
 
-// vector identifies the gradient of a task.
-func (t Task) vector(at Head) uint64 {
-	return hash(at.Chain, uint64(t.Peer), uint64(t.First), uint64(t.Count))
+// term identifies the gradient of a task.
+func (p *Plan) term(t Task, at Head) uint64 {
+	return hash(at.Chain, uint64(t.Peer), p.editionOf(t.Peer), uint64(t.First), uint64(t.Count))
+}
+
+func (p *Plan) editionOf(id ID) uint64 {
+	if i := slices.Index(p.Members, id); i >= 0 {
+		return p.Editions[i]
+	}
+	return 0
 }
 
 // vector identifies the sum of a plan. It covers the members, so that the leader cannot complete a sum before the
 // owners know all to whom they must send it.
 func (p *Plan) vector(at Head) (h uint64) {
 	for _, t := range p.Terms {
-		h = hash(h, t.vector(at))
+		h = hash(h, p.term(t, at))
 	}
-	for _, id := range p.Members {
+	for _, id := range slices.Concat(p.Members, p.Exempt) {
 		h = hash(h, uint64(id))
 	}
-	return h
+	return hash(h, uint64(p.Bits))
 }
 
-// owners returns the peers that have terms. They take turns to sum a chunk.
+// owners returns the peers that take turns to sum a chunk.
 func (p *Plan) owners() []ID {
+	if fast := filter(p.workers(), func(id ID) bool { return !slices.Contains(p.Exempt, id) }); len(fast) > 0 {
+		return fast
+	}
+	return p.workers()
+}
+
+// workers returns the peers that have terms.
+func (p *Plan) workers() []ID {
 	return filter(p.Members, func(id ID) bool { return p.partsOf(id) > 0 })
 }
 
@@ -74,7 +93,7 @@ func (p *Plan) partsOf(id ID) (parts int) {
 
 func (m *Machine) attemptOf(p *Plan) *attempt {
 	if vector := p.vector(m.self.Head); vector != m.round.attempt.vector {
-		m.round.attempt = attempt{vector: vector}
+		m.round.attempt = attempt{vector: vector, shipped: map[Range]int{}}
 	}
 	return &m.round.attempt
 }
@@ -82,28 +101,28 @@ func (m *Machine) attemptOf(p *Plan) *attempt {
 // contribute sends this peer's gradients to the owners, and sums the chunks that it owns.
 func (m *Machine) contribute(p *Plan) {
 	owners, head := p.owners(), m.self.Head
-	if !slices.Contains(owners, m.self.id) || m.self.At != head {
+	isCurrent := m.self.At == head && m.self.Edition == p.editionOf(m.self.id) && m.self.Order == orderID(p.Order)
+	if len(owners) == 0 || !isCurrent {
 		return
 	}
 	a, chunks := m.attemptOf(p), m.chunks()
 	for _, t := range p.Terms {
-		values := m.trainer.gradients[t.Range]
-		if t.Peer != m.self.id || values == nil || slices.Contains(a.shipped, t.Range) {
+		d := m.trainer.gradients[t.Range]
+		if t.Peer != m.self.id || d == nil {
 			continue
 		}
-		a.shipped = append(a.shipped, t.Range)
-		key := Key{Step: head.Step, Vector: t.vector(head)}
-		for part := range slices.Chunk(values, chunks.size) {
-			m.offer(m.peer(owners[key.Index%len(owners)]), Chunk{Key: key, Values: part})
-			key.Index++
+		for i := a.shipped[t.Range]; i < len(d.chunks); i++ {
+			key := Key{Step: head.Step, Vector: p.term(t, head), Index: i}
+			m.offer(m.peer(owners[i%len(owners)]), Chunk{Key: key, Values: gradient.Vector{Bits: d.bits, Data: d.chunks[i]}})
 		}
+		a.shipped[t.Range] = len(d.chunks)
 	}
 	for ; a.summed < chunks.count; a.summed++ {
 		if owners[a.summed%len(owners)] != m.self.id {
 			continue
 		}
-		sum := m.add(p.Terms, a.summed)
-		if sum == nil {
+		sum, isComplete := m.add(p, a.summed)
+		if !isComplete {
 			return
 		}
 		for _, id := range p.Members {
@@ -112,35 +131,31 @@ func (m *Machine) contribute(p *Plan) {
 	}
 }
 
-// add returns the sum of one chunk of all terms, or nil if one is missing.
-func (m *Machine) add(terms []Task, index int) []float32 {
+// add returns the sum of one chunk of all terms, unless one is missing.
+func (m *Machine) add(p *Plan, index int) (_ gradient.Vector, isComplete bool) {
 	head := m.self.Head
-	parts := make([][]float32, len(terms))
-	for i, t := range terms {
+	terms := make([]gradient.Vector, len(p.Terms))
+	for i, t := range p.Terms {
 		if from := m.peer(t.Peer); from != nil {
-			parts[i] = from.inbox[Key{Step: head.Step, Vector: t.vector(head), Index: index}]
+			terms[i] = from.inbox[Key{Step: head.Step, Vector: p.term(t, head), Index: index}]
 		}
-		if parts[i] == nil {
-			return nil
+		if terms[i].Data == nil {
+			return gradient.Vector{}, false
 		}
 	}
-	sum := vec.Clone(parts[0])
-	for _, part := range parts[1:] {
-		vec.Axpy(sum, 1, part)
-	}
-	return sum
+	return m.addChunk(index, terms, p.Bits), true
 }
 
 // collect returns the sum of a plan once all its chunks have arrived, and otherwise nil.
-func (m *Machine) collect(p *Plan) [][]float32 {
+func (m *Machine) collect(p *Plan) [][]byte {
 	a := m.attemptOf(p)
 	for len(a.sum) < m.chunks().count {
 		key := Key{Step: m.self.Head.Step, Vector: a.vector, Index: len(a.sum)}
-		from := m.find(func(l *link) bool { return l.inbox[key] != nil })
+		from := m.find(func(l *link) bool { return l.inbox[key].Bits == p.Bits })
 		if from == nil {
 			return nil
 		}
-		a.sum = append(a.sum, from.inbox[key])
+		a.sum = append(a.sum, from.inbox[key].Data)
 	}
 	return a.sum
 }

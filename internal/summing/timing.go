@@ -1,73 +1,143 @@
 package summing
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/stepcost"
 )
 
 // timing holds the times of a trainer's last tasks. Their medians ignore a step that includes an evaluation.
 type timing struct {
-	work, fixed []protocol.Duration // see protocol.Cost
-	whole       []protocol.Duration // work without tasks of rows, whose time is not in proportion to their size
+	tasks     []timedTask
+	recent    int                 // the number of last tasks that show the trainer's current speed
+	fixed     []protocol.Duration // see protocol.Cost
+	whole     []timedTask         // of whole micro-batches
+	callShare float64             // see stepcost.Trainer; 0: not measured
+
+	usual   float64 // see stepcost.Batch
+	batches int     // in that mean
+	varies  bool    // they have differed in size
 
 	instructed protocol.Time
 	overhead   protocol.Duration // of the tasks of this step, besides their work
 	staleAt    protocol.Time
 }
 
+type timedTask struct {
+	stepcost.Load
+	work protocol.Duration
+}
+
 const (
-	// timeWindow is the number of tasks from which a peer takes its times.
-	timeWindow = 5
+	// A peer takes its speed from timeWindow tasks, and what changes less from shapeWindow.
+	timeWindow, shapeWindow = 5, 32
 	// staleAfter is the idle time after which a peer times a task again, as a multiple of its last one.
 	staleAfter = 16
+	// A call share replaces the current one only if its misfit is less than betterFit times as large.
+	maxCallShare, betterFit = 0.95, 0.9
 )
 
 func (t *timing) beginStep(now protocol.Time) {
-	t.fixed = push(t.fixed, t.overhead+now.Sub(t.instructed))
+	t.fixed = push(t.fixed, min(t.overhead+now.Sub(t.instructed), maxTime), timeWindow)
 	t.overhead = 0
 }
 
-func (t *timing) endTask(now protocol.Time, work protocol.Duration, task Range, o Offer) {
-	if work == 0 {
+func (t *timing) addBatch(sizes *stepcost.Sizes) {
+	tokens := float64(sizes.Total())
+	t.varies = t.varies || t.batches > 0 && tokens != t.usual
+	t.batches = min(t.batches+1, shapeWindow)
+	t.usual += (tokens - t.usual) / float64(t.batches)
+}
+
+func (t *timing) endTask(now protocol.Time, task timedTask, isWhole bool, o Offer) {
+	if task.work == 0 {
 		return
 	}
 	if t.instructed >= t.staleAt { // the lower median of two lets one quick task count
-		t.work = t.work[max(len(t.work)-1, 0):]
+		t.recent = min(t.recent, 1)
 	}
 	took := now.Sub(t.instructed)
-	t.overhead += max(took-work, 0)
+	t.overhead += max(took-task.work, 0)
 	t.staleAt = now.Add(staleAfter * (took + median(t.fixed)))
-	ofBatch := protocol.Duration(min(float64(work)*float64(o.Parts())/float64(task.Count), float64(maxTime)))
-	t.work = push(t.work, ofBatch)
-	if rows := o.Parts() / o.MicroBatches; task.First%rows == 0 && task.Count%rows == 0 {
-		t.whole = push(t.whole, ofBatch)
+	t.tasks = push(t.tasks, task, shapeWindow)
+	t.recent = min(t.recent+1, timeWindow)
+	if isWhole {
+		t.whole = push(t.whole, task, timeWindow)
 	}
+	t.fitCallShare(o)
+}
+
+// fitCallShare finds the share under which consecutive tasks imply the most similar speeds. Unlike a regression, that
+// is hardly affected when the speed changes.
+func (t *timing) fitCallShare(o Offer) {
+	t.callShare = cmp.Or(t.callShare, stepcost.UsualCallShare)
+	tasks := t.tasks
+	if len(tasks) > 2 { // see isStale
+		tasks = tasks[1:]
+	}
+	misfit := func(share float64) (sum float64) {
+		for i := 1; i < len(tasks); i++ {
+			if tasks[i-1].Load != tasks[i].Load {
+				a, b := float64(t.workOf(tasks[i-1], share, o)), float64(t.workOf(tasks[i], share, o))
+				sum += math.Abs(a-b) / (a + b)
+			}
+		}
+		return sum
+	}
+	const rounding = 1e-3
+	least := float64(betterFit*misfit(t.callShare)) - rounding
+	for _, share := range []float64{0.01, 0.05, 0.1, 0.2, 0.35, 0.5, 0.65, 0.8, maxCallShare} {
+		if sum := misfit(share); sum < least {
+			least = sum
+			t.callShare = share
+		}
+	}
+}
+
+// workOf returns the time of a usual batch that a task implies.
+func (t *timing) workOf(task timedTask, callShare float64, o Offer) protocol.Duration {
+	trainer := stepcost.Trainer{MicroBatches: o.MicroBatches, CallShare: callShare}
+	share := trainer.Share(stepcost.Batch{Parts: o.Parts(), Usual: t.usual}, task.Load)
+	return protocol.Duration(max(min(float64(task.work)/share, float64(maxTime)), 1))
 }
 
 // isStale reports whether the times may be wrong. The first task of a process often includes its warm-up.
-func (t *timing) isStale(now protocol.Time) bool { return len(t.work) < 2 || now >= t.staleAt }
+func (t *timing) isStale(now protocol.Time) bool { return t.recent < 2 || now >= t.staleAt }
 
-// cost returns the fields Cost and Whole of a Status.
-func (t *timing) cost() (c protocol.Cost, whole protocol.Duration) {
-	if len(t.whole) > 1 {
-		whole = median(t.whole)
+func (t *timing) speed(o Offer) Speed {
+	work := func(tasks []timedTask) protocol.Duration {
+		var times []protocol.Duration
+		for _, task := range tasks {
+			times = append(times, t.workOf(task, t.callShare, o))
+		}
+		return median(times)
 	}
+	s := Speed{CallShare: t.callShare}
+	s.Cost.Work = work(t.tasks[len(t.tasks)-t.recent:])
 	if len(t.fixed) > 1 {
-		c.Fixed = median(t.fixed)
+		s.Cost.Fixed = median(t.fixed)
 	}
-	c.Work = median(t.work)
-	return c, whole
+	switch {
+	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
+		s.Whole = s.Cost.Work
+	case len(t.whole) > 1:
+		s.Whole = work(t.whole)
+	}
+	return s
 }
 
-func push(times []protocol.Duration, t protocol.Duration) []protocol.Duration {
-	return append(times[max(len(times)+1-timeWindow, 0):], min(t, maxTime))
+// push appends an item, and keeps only the last ones.
+func push[T any](items []T, item T, window int) []T {
+	return append(items[max(len(items)+1-window, 0):], item)
 }
 
 // median returns the lower median, or 0.
-func median(times []protocol.Duration) protocol.Duration {
-	if len(times) == 0 {
-		return 0
+func median[T cmp.Ordered](values []T) (middle T) {
+	if len(values) == 0 {
+		return middle
 	}
-	return slices.Sorted(slices.Values(times))[(len(times)-1)/2]
+	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }

@@ -1,28 +1,29 @@
 package summing
 
 import (
-	"slices"
-
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/vec"
+	"github.com/starling-ml/starling/internal/gradient"
 )
 
 // trainer is what a peer knows about its trainer besides the fields of its Status. Their conversation about a step is
 //
-//	Begin [Describe Begin] {Train Submit} (Apply [Give] | Load | Alone | Whole)
+//	Begin [Describe Begin] {Train {Part} Submit} (Apply [Give] | Load | Alone | Whole)
 type trainer struct {
 	asks      bool   // it waits for an instruction
 	next      Head   // of the first sum that it has yet to apply; Status.At unless a copy waits for it
 	clock     uint64 // see Begin
-	gradients map[Range][]float32
+	gradients map[Range]*draft
+	order     []int         // to which their ranges refer
+	applied   gradient.Bits // the code of its last sum
+	usage     Usage         // including the current step
 	timing    timing
 }
 
 func (m *Machine) handleBegin(b Begin) {
 	s, t := m.self, &m.trainer
 	continues := s.Phase == Between && s.At.Chain != 0 && b.Probe != nil && b.Origin == 0 && b.Step == s.At.Step &&
-		b.Offer.Size == s.Offer.Size
-	if b.Offer.Size != s.Offer.Size {
+		b.Offer.Shape == s.Offer.Shape
+	if b.Offer.Shape != s.Offer.Shape {
 		m.dropChunks()
 	}
 	if b.Offer.Parts() != s.Offer.Parts() {
@@ -33,6 +34,11 @@ func (m *Machine) handleBegin(b Begin) {
 	s.Phase = Waiting
 	t.asks = true
 	t.clock = b.Clock
+	m.accountCopies(b.Copies)
+	if s.Sizes = b.Sizes; b.Sizes != nil {
+		t.timing.addBatch(b.Sizes)
+		s.Speed = t.timing.speed(s.Offer)
+	}
 	if continues {
 		t.timing.beginStep(m.now)
 	} else {
@@ -51,25 +57,6 @@ func (m *Machine) handleBegin(b Begin) {
 	}
 }
 
-func (m *Machine) handleSubmit(e Submit) {
-	s, t := m.self, &m.trainer
-	t.asks = true
-	if s.Phase != Working || len(e.Values) != s.Offer.Size || s.At.Chain == 0 { // sharing was suspended meanwhile
-		m.instruct(Instruction{Action: Whole})
-		m.forgetState()
-		return
-	}
-	work := min(max(e.Work, 0), maxTime)
-	t.gradients[s.Doing] = e.Values
-	t.timing.endTask(m.now, work, s.Doing, s.Offer)
-	s.Cost, s.Whole = t.timing.cost()
-	s.Results = new(append(slices.Clone(items(s.Results)), Result{Range: s.Doing, Work: work, Faulty: e.Faulty}))
-	s.Faulty = e.Faulty
-	s.Spent = !e.Repeats || len(t.gradients) == maxTasks
-	s.Doing = Range{}
-	s.Phase = Waiting
-}
-
 // detach takes the peer out of the coming sums. It still serves those in its log.
 func (m *Machine) detach() {
 	m.endStep(m.self.At)
@@ -82,12 +69,17 @@ func (m *Machine) detach() {
 // endStep records that the trainer goes on to a state.
 func (m *Machine) endStep(at Head) {
 	s := m.self
+	if len(m.trainer.gradients) > 0 && at.Step <= s.At.Step { // it may train the same ranges again
+		s.Edition++
+	}
 	s.At = at
 	s.Phase = Between
 	s.Doing = Range{}
 	s.Results = nil
 	s.Spent = false
-	m.trainer.gradients = map[Range][]float32{}
+	s.Order = 0
+	m.trainer.order = nil
+	m.trainer.gradients = map[Range]*draft{}
 }
 
 // suspend makes the trainer take whole batches. obstacle is empty if the peer has stopped training.
@@ -104,7 +96,7 @@ func (m *Machine) suspend(obstacle string) {
 		m.restartLog(Head{})
 		m.dropChunks()
 		m.trainer.timing = timing{}
-		m.self.Cost, m.self.Whole = m.trainer.timing.cost()
+		m.self.Speed = Speed{}
 	}
 	m.forgetState()
 }
@@ -118,8 +110,11 @@ func (m *Machine) forgetState() {
 }
 
 func (m *Machine) dropChunks() {
-	for _, l := range m.group {
+	m.feedback = newFeedback()
+	clear(m.self.inbox)
+	for _, l := range m.links {
 		l.queue = nil
+		l.meter = meter{rates: l.meter.rates}
 		clear(l.inbox)
 	}
 }
@@ -136,7 +131,8 @@ func (m *Machine) answerTrainer() bool {
 	if !t.asks {
 		return false
 	}
-	switch next, task := m.log.after(t.next), m.nextTask(); {
+	task, plan := m.nextTask()
+	switch next := m.log.after(t.next); {
 	case len(m.view.Peers) == 0 && s.At == s.Head && s.Results == nil:
 		m.endStep(Head{Step: s.At.Step, Depth: s.At.Depth})
 		m.restartLog(s.At)
@@ -146,9 +142,7 @@ func (m *Machine) answerTrainer() bool {
 		s.Phase = Between
 		m.instruct(Instruction{Action: Describe})
 	case task.Count > 0:
-		s.Phase = Working
-		s.Doing = task
-		m.instruct(Instruction{Action: Train, Task: task})
+		m.beginTask(task, plan)
 	case m.copy.state != nil:
 		m.endStep(t.next)
 		m.instruct(Instruction{Action: Load, Head: t.next, State: m.copy.state})
@@ -168,51 +162,30 @@ func (m *Machine) apply(r record) {
 	m.division = r.Plan.division(m.self.Offer)
 	if r.Plan.partsOf(m.self.id) > 0 {
 		m.copy.unused = 0
-	}
-	isBroken := func(chunk []float32) bool { return !vec.Finite(chunk) }
-	gives := m.find(m.awaitsCopy) != nil && !slices.ContainsFunc(r.sum, isBroken)
-	m.instruct(Instruction{Action: Apply, Head: r.head(), Sum: r.sum, Give: gives})
-}
-
-// nextTask returns what the trainer should train now, or the zero Range. A trainer without a task in the plan takes a
-// spare one if its loop needs that, or to show that it is fit for the next plan.
-func (m *Machine) nextTask() Range {
-	s := m.self
-	isIdle := s.Results == nil
-	if s.At != s.Head {
-		if isIdle && s.Offer.Eager {
-			return Range{Count: smallestTask(s.Offer)}
-		}
-		return Range{}
-	}
-	leader := m.leader()
-	if leader == nil || s.Spent {
-		return Range{}
-	}
-	for _, t := range leader.Plan.Tasks {
-		if t.Peer == s.id && m.trainer.gradients[t.Range] == nil {
-			return t.Range
+	} else if r.head().Step%maxRecords == 0 { // nothing else would show that its link has become faster
+		for _, l := range m.links {
+			l.filled = false
 		}
 	}
-	isPlanned := len(leader.Plan.Tasks) > 0
-	if isIdle && isPlanned && (s.Offer.Eager || s.Faulty || m.trainer.timing.isStale(m.now)) {
-		return Range{Count: leader.Plan.Unit}
-	}
-	return Range{}
+	m.accountStep(&r.Plan)
+	gives := m.find(m.awaitsCopy) != nil && m.isFinite(r)
+	m.instruct(Instruction{Action: Apply, Head: r.head(), Bits: r.Plan.Bits, Sum: r.sum, Give: gives})
 }
 
-func smallestTask(o Offer) int {
-	if o.Splits {
-		return 1
+func (m *Machine) isFinite(r record) bool {
+	for i, data := range r.sum {
+		if !m.adder.Finite(m.chunks().shape(i), gradient.Vector{Bits: r.Plan.Bits, Data: data}) {
+			return false
+		}
 	}
-	return o.Parts() / o.MicroBatches
+	return true
 }
 
 // division describes a plan for the user.
 func (p *Plan) division(o Offer) protocol.Division {
 	d := protocol.Division{Rows: p.Unit < o.Parts()/o.MicroBatches, Least: o.Parts()}
 	d.Of = o.Parts() / p.Unit
-	for _, id := range p.owners() {
+	for _, id := range p.workers() {
 		d.Peers++
 		d.Least = min(d.Least, p.partsOf(id)/p.Unit)
 		d.Most = max(d.Most, p.partsOf(id)/p.Unit)

@@ -6,10 +6,10 @@ import (
 	"cmp"
 	"fmt"
 	"math/bits"
-	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/internal/stepcost"
 )
 
 // verdict is one peer's experience with sharing. The obstacle of any peer stops all.
@@ -19,7 +19,7 @@ type verdict struct {
 	drifts  int    // that have followed each other within maxRecords steps
 	drifted uint64 // the step of the last one
 
-	why      string        // the obstacle; empty if only rows have failed
+	why      string        // the obstacle
 	until    protocol.Time // of the next try
 	failures int
 }
@@ -31,8 +31,6 @@ const (
 	// maxAbsence allows a peer one copy of the state, and the time to apply two full logs.
 	maxAbsence = 3 * maxRecords
 	maxDrifts  = 3
-	// maxSlowdown bounds the time of a shared step, in whole ones, even if one peer has trained nearly all of it.
-	maxSlowdown = 1.25
 )
 
 // obstacle returns why the peers take whole batches, or "".
@@ -51,34 +49,18 @@ func (m *Machine) ownObstacle() string {
 		return m.view.Obstacle
 	case peers > MaxPeers:
 		return fmt.Sprintf("at most %d peers can share a batch", MaxPeers)
-	case m.now < m.verdict.until && m.verdict.why != "":
+	case m.now < m.verdict.until:
 		return m.verdict.why
 	}
 	layout, obstacle := m.commonLayout()
 	if obstacle != "" {
 		return obstacle
 	}
-	grain, obstacle := m.cut(layout)
+	grain, obstacle := shard.Cut(layout, peers)
 	if obstacle == "" && !grain.Occupies(peers) && !m.config.Forced && !m.self.Offer.NoGain {
 		return fmt.Sprintf("a step has only %v for %d peers", grain, peers)
 	}
 	return obstacle
-}
-
-func (m *Machine) cut(layout protocol.Layout) (_ shard.Grain, obstacle string) {
-	layout.Splits = layout.Splits && m.now >= m.verdict.until
-	return shard.Cut(layout, len(m.view.Peers)+1)
-}
-
-// grain returns how the leader cuts the next batch. It divides rows only once it can compare their time with that of
-// whole micro-batches.
-func (m *Machine) grain(members []*link) shard.Grain {
-	layout, _ := m.commonLayout()
-	isTimed := slices.ContainsFunc(members, func(l *link) bool { return l.Whole > 0 })
-	if grain, _ := m.cut(layout); grain.Rows && (isTimed || m.config.Forced) {
-		return grain
-	}
-	return shard.Grain{Parts: layout.MicroBatches}
 }
 
 // fastestStep returns the time of a whole step at the fastest peer, or 0.
@@ -99,20 +81,13 @@ func (m *Machine) judge(p *Plan) {
 	if m.config.Forced || whole == 0 || m.self.Last == nil || len(p.Members) == 1 {
 		return
 	}
-	d := p.division(offer)
 	took := float64(m.usualTime(p)) / float64(whole)
-	keepsRows := d.Rows && offer.MicroBatches > 1
-	pays := shard.Grain{Parts: d.Of, Rows: d.Rows}.Pays(took, float64(d.Most)/float64(d.Of))
-	hasAlternative := !offer.NoGain || keepsRows
+	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
 	v.slow <<= 1
-	if took > maxSlowdown || !pays && (hasAlternative || took >= 1) {
+	if !pays && (!offer.NoGain || took >= 1) {
 		v.slow |= 1
 	}
-	switch {
-	case bits.OnesCount16(v.slow) <= 8:
-	case keepsRows:
-		m.pause("")
-	default:
+	if bits.OnesCount16(v.slow) > 8 {
 		m.pause("a shared step was not much shorter than a whole one")
 	}
 }
@@ -128,13 +103,14 @@ func (m *Machine) usualTime(p *Plan) protocol.Duration {
 		}
 		longest = max(longest, work)
 		if l.wholeStep() == m.fastestStep() {
-			usual = max(usual, l.Cost.Work.Times(float64(p.partsOf(l.id))/float64(l.Offer.Parts())))
+			t, b := l.trainer(), stepcost.Batch{Parts: l.Offer.Parts()}
+			usual = max(usual, t.Work.Times(t.Share(b, t.RangeLoad(b, 0, p.partsOf(l.id)))))
 		}
 	}
-	return m.now.Sub(m.round.opened) - longest + usual
+	return m.now.Sub(m.round.opened) - max(longest-usual, 0)
 }
 
-// pause stops sharing for a while. Without a reason, it only stops the division of rows.
+// pause stops sharing for a while.
 func (m *Machine) pause(why string) {
 	failures := m.verdict.failures
 	wait := min(max(retrySteps*m.fastestStep(), minRetry), maxTime) << min(2*failures, maxBackoffs)
@@ -161,32 +137,5 @@ func (m *Machine) countDrift(step uint64) {
 	v.drifted = step
 	if v.drifts++; v.drifts == maxDrifts {
 		m.pause("the same gradients lead to different models; give all peers the same script and optimizer settings")
-	}
-}
-
-// burst times the chunks of one vector on a link, so that the peers need not complete a step on a very slow one.
-type burst struct {
-	vector         uint64
-	last           protocol.Time
-	bytes          int               // after the first chunk
-	total, longest protocol.Duration // of the gaps between chunks; the longest may be a pause of either peer
-}
-
-func (m *Machine) timeArrival(l *link, vector uint64, bytes int) {
-	b := &l.burst
-	if b.vector != vector {
-		*b = burst{vector: vector, last: m.now}
-		return
-	}
-	gap := m.now.Sub(b.last)
-	b.last = m.now
-	b.bytes += bytes
-	b.total += gap
-	b.longest = max(b.longest, gap)
-
-	took, whole := b.total-b.longest, m.fastestStep()
-	perStep := 2 * 4 * float64(m.self.Offer.Size) / float64(len(m.group)) // a slice of the gradient and one of the sum
-	if took > patience && whole > 0 && took.Times(perStep/float64(b.bytes)) > whole && !m.config.Forced {
-		m.pause("a link is too slow to carry the gradient of each step")
 	}
 }

@@ -91,6 +91,7 @@ type peerView struct {
 	Influence figure            `json:"influence"`
 	Values    map[string]figure `json:"values"`
 	Links     []linkView        `json:"links"`
+	Sharing   *observe.Sharing  `json:"sharing,omitempty"`
 }
 
 type linkView struct {
@@ -116,6 +117,7 @@ func (b *Board) mesh() meshMessage {
 		p := peerView{
 			ID: r.Peer, Name: r.label, State: r.State, Self: r.Self, Slowed: b.sample.Slowed[r.Peer], Step: r.Step,
 			StepTime: figure(r.StepTime), Influence: figure(r.Share), Values: map[string]figure{}, Links: []linkView{},
+			Sharing: r.Sharing,
 		}
 		for name, value := range r.values {
 			p.Values[name] = figure(value)

@@ -14,11 +14,9 @@ except ModuleNotFoundError as error:
 from ._evaluation.division import can_divide
 from ._frameworks import callbacks
 from ._frameworks.huggingface import evaluation
-from ._frameworks.huggingface.batches import TrainerBatches, obstacle
+from ._frameworks.huggingface.batches import TrainerBatches, layout_of, obstacle
 from ._frameworks.huggingface.clock import TrainerClock, can_follow
-from ._frameworks.huggingface.rows import are_independent
 from ._hooks import trainer as trainer_hooks
-from ._loops import sharing
 from ._summing.sharing import decline
 from .mesh import Mesh
 
@@ -43,7 +41,7 @@ class MeshCallback(TrainerCallback):
         """Take the options of starling.session.
 
         share_rows says whether the loss is a mean over independent rows, so that peers may divide a micro-batch. By
-        default they do so only for the models and trainers of which that is known.
+        default a trial decides that.
         """
         self._rows = share_rows
         self._options = {"policies": policies, "samples": samples, "parameters": parameters, "socket": socket}
@@ -137,14 +135,12 @@ class MeshCallback(TrainerCallback):
         """Offer to share the batch of each step with the other peers."""
         if self._overrides is None or not self.mesh.session.clock.reading.sharing:
             return
-        layout = sharing.layout_of(loader, trainer.args.gradient_accumulation_steps)
-        if layout.rows > layout.micro_batches:
-            layout = layout._replace(splits=are_independent(trainer) if self._rows is None else self._rows)
+        layout = layout_of(trainer, loader, self._rows)
         if why := obstacle(trainer, loader, self.mesh):
             if layout.micro_batches > 1 or self._rows:
                 decline(self.mesh, why)
         elif layout.micro_batches > 1 or layout.splits:
-            self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, layout, resumed)
+            self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, self._rows, resumed)
 
     def _with_vocabulary(self, given: Mapping[str, Any]) -> dict[str, Any]:
         """Return the options with the Trainer's tokenizer as a fact, because the script may have several."""

@@ -33,12 +33,19 @@ class Run:
             if "probe" not in fields:
                 return {"action": "describe"}
         else:
-            self.sum = self.sum + np.frombuffer(blob, np.float32)
+            self.sum = self.sum + np.frombuffer(b"".join([*self.parts, blob]), np.float32)
+        self.parts = []
         if self.left and fields.get("repeats", True):
-            (first, count), *self.left = self.left
-            return {"action": "train", "task": {"first": first, "count": count}}
+            task, *self.left = self.left
+            if isinstance(task, list):  # the rows of each call
+                count = sum(map(len, task))
+                return {"action": "train", "bits": 32, "task": {"count": count}, "calls": task, "trims": True}
+            return {"action": "train", "bits": 32, "task": dict(zip(("first", "count"), task))}
         np.frombuffer(vector, np.float32)[:] = self.sum
-        return {"action": "apply", "head": {key: self.offers[-1][key] + 1 for key in ("step", "depth")}}
+        return {"action": "apply", "bits": 32, "head": {key: self.offers[-1][key] + 1 for key in ("step", "depth")}}
+
+    def take_part(self, kind, blob, again=False):
+        self.parts = [] if again else [*self.parts, bytes(blob)]
 
     def talk(self, a):
         sharing = {"sharing": True, "sums": True} if self.tasks else {}
@@ -83,6 +90,7 @@ def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, tasks=None):
         patch.setenv("STARLING_SOCKET", at)
         if tasks:
             patch.setattr("starling._summing.channel.Channel.ask", run.instruct)
+            patch.setattr("starling._summing.channel.Channel.tell", run.take_part)
         try:
             yield run
         finally:

@@ -23,6 +23,8 @@ type Job struct {
 	Shared bool
 	// MicroBatches is the number that the script accumulates in a step; 0: one.
 	MicroBatches int
+	// Rows is the number in each, if peers may divide them.
+	Rows int
 
 	freeCopies bool // see limit
 }
@@ -41,7 +43,9 @@ type Forecast struct {
 	Ending   float64 `json:"ending_s"` // the final average, and the copy of the final model
 	Speedup  float64 `json:"speedup"`  // over the fastest machine alone
 	// Portion is the micro-batches of the fastest machine if the peers share each batch, and 0 if they use the gain.
-	Portion int `json:"portion,omitempty"`
+	Portion int  `json:"portion,omitempty"`
+	Rows    bool `json:"rows,omitempty"` // Portion counts rows instead
+	Bits    int  `json:"bits,omitempty"` // of the gradients of shared batches
 	// Limit is what costs most of the speed-up: links, copies, length or updates.
 	Limit string `json:"limit"`
 }
@@ -70,7 +74,10 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 	if j.Params < 1 || j.Steps < 1 || slices.ContainsFunc(j.Machines, func(m Machine) bool { return m.Step <= 0 }) {
 		return nil, errors.New("the parameters, the steps and each step time must be above 0")
 	}
-	if !j.layout().Valid() {
+	if j.Rows < 0 || j.Rows > protocol.MaxMicroBatches {
+		return nil, fmt.Errorf("%d rows: give a number from 1 to %d", j.Rows, protocol.MaxMicroBatches)
+	}
+	if j.MicroBatches < 0 || !j.layout().Valid() {
 		return nil, fmt.Errorf("%d micro-batches: give a number from 1 to %d", j.MicroBatches, protocol.MaxMicroBatches)
 	}
 	machines := slices.Clone(j.Machines)
@@ -93,10 +100,7 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 }
 
 func (j Job) forecastOn(graph *topology.Graph) Forecast {
-	if f, shares := j.forecastShared(); shares {
-		return f
-	}
-	return j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0)))
+	return j.forecastShared(j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0))))
 }
 
 func (j Job) fragmented() bool {

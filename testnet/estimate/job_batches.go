@@ -1,49 +1,61 @@
 package estimate
 
 import (
+	"slices"
+
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/stepcost"
 )
 
 // turnTime is the seconds that the agents' turns and the latency of a local network add to a shared step.
 const turnTime = 0.02
 
-// sumCost is the seconds that copying and adding take for each parameter.
-const sumCost = 5e-9
+// maxStep bounds the seconds of a step, so that durations do not overflow.
+const maxStep = 1e6
 
-func (j Job) layout() protocol.Layout { return protocol.Layout{MicroBatches: j.MicroBatches} }
-
-// forecastShared estimates the job with shared batches, and reports whether its agents would choose those. It assumes
-// that all peers are neighbours, and that the micro-batches take the whole time of a step. j.Machines are sorted.
-func (j Job) forecastShared() (f Forecast, shares bool) {
-	if !j.layout().Divisible() {
-		return f, false
-	}
-	grain, obstacle := shard.Cut(j.layout(), len(j.Machines))
-	if obstacle != "" || !grain.Occupies(len(j.Machines)) {
-		return f, false
-	}
-	fastest := j.Machines[0].Step
-	costs := make([]protocol.Cost, len(j.Machines))
-	for i, m := range j.Machines {
-		costs[i].Work = protocol.Second.Times(min(m.Step/fastest, 2*protocol.MaxMicroBatches)) // only ratios matter
-	}
-	portions := shard.Apportion(grain.Parts, costs)
-	var training, exchange float64
-	for i, m := range j.Machines {
-		if portions[i].Count > 0 {
-			training = max(training, m.Step*portions[i].Fraction())
-			exchange = max(exchange, turnTime+j.sum(m))
-		}
-	}
-	step := training + exchange
-	f = Forecast{Peers: len(j.Machines), Interval: 1, Portion: portions[0].Count, Training: float64(j.Steps) * step}
-	f.Speedup = float64(j.Steps) * fastest / f.Training
-	return f, grain.Pays(step/fastest, portions[0].Fraction())
+func (j Job) layout() protocol.Layout {
+	count := max(j.MicroBatches, 1)
+	return protocol.Layout{MicroBatches: count, Rows: count * max(j.Rows, 1), Splits: j.Rows > 1}
 }
 
-// sum returns the seconds in which m sums a step. It sends each other peer a slice of its gradient, and one of the sum.
-func (j Job) sum(m Machine) float64 {
-	peers := float64(len(j.Machines))
-	return j.send(m, 2*4*(peers-1)/peers) + sumCost*float64(j.Params)
+// forecastShared estimates the job with shared batches, if its agents would prefer those to the gain. It assumes
+// that all peers are neighbours, and that equal micro-batches take the whole time of a step. j.Machines are sorted.
+func (j Job) forecastShared(gain Forecast) Forecast {
+	layout, peers := j.layout(), len(j.Machines)
+	if grain, obstacle := shard.Cut(layout, peers); obstacle != "" || !grain.Occupies(peers) {
+		return gain
+	}
+	c := j.sharedStep().Choose()
+	if j.freeCopies {
+		c.Copies = 0
+	}
+	step, fastest := turnTime+float64(c.Time())/float64(protocol.Second), min(j.Machines[0].Step, maxStep)
+	f := Forecast{Peers: peers, Interval: 1, Portion: slices.Max(c.Counts) / c.Unit, Bits: int(c.Bits)}
+	f.Rows = c.Unit < j.Rows
+	f.Speedup = fastest / step
+	f.Training = float64(j.Steps) * j.Machines[0].Step / f.Speedup
+	d := protocol.Division{Portion: protocol.Portion{Of: layout.Rows / c.Unit}, Rows: f.Rows, Most: f.Portion}
+	pays, withGain := stepcost.Pays(d, layout.MicroBatches, peers, step/fastest)
+	if pays {
+		return f
+	}
+	// The constants of the gain's forecast are those of small batches.
+	alone := float64(j.Steps) * j.Machines[0].Step
+	gain.Training = max(gain.Training, withGain*alone)
+	gain.Speedup = alone / (gain.Training + gain.Ending)
+	return gain
+}
+
+func (j Job) sharedStep() stepcost.Step {
+	s := stepcost.Step{Layout: j.layout()}
+	s.Gradient = gradient.Shape{Size: j.Params, Coded: j.Params - j.Params%gradient.Block}
+	s.Batch.Parts = s.Layout.Rows
+	for _, m := range j.Machines {
+		t := stepcost.Trainer{MicroBatches: s.Layout.MicroBatches, CallShare: stepcost.UsualCallShare}
+		t.Work = protocol.Second.Times(min(m.Step, maxStep))
+		s.Peers = append(s.Peers, stepcost.Peer{Trainer: t, Up: m.Rate, Down: m.Rate})
+	}
+	return s
 }

@@ -17,10 +17,10 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 		"equal":             {5e5, 8, equal(4, 0), 2, 4},
 		"three":             {5e5, 8, equal(3, 0), 3, 8.0 / 3},
 		"unequal":           {5e5, 8, []Machine{{Step: 24}, {Step: 8}}, 6, 8.0 / 6},
-		"a second to send":  {5e5, 8, equal(4, 3e6), 2, 8.0 / 3},
-		"slow links":        {5e5, 8, equal(4, 3e5), 0, 0},
+		"a second to send":  {4e6, 8, equal(4, 3.1e6), 2, 8.0 / 3},
+		"slow links":        {4e6, 8, equal(4, 3e5), 0, 0},
 		"few micro-batches": {5e5, 2, equal(4, 0), 0, 0},
-		"a large model":     {1e8, 8, equal(4, 0), 2, 8 / 2.5},
+		"a large model":     {1e8, 8, equal(4, 0), 2, 8 / 2.8},
 		"and slow links":    {1e8, 8, equal(4, 1e7), 0, 0},
 	} {
 		job := Job{Params: c.params, Steps: 1000, MicroBatches: c.microBatches, Machines: c.machines}
@@ -30,6 +30,26 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 		}
 		if f := forecasts[0]; f.Portion != c.portion || c.portion > 0 && math.Abs(f.Speedup/c.sooner-1) > 0.02 {
 			t.Errorf("%s: got %+v", name, f)
+		}
+	}
+}
+
+func TestAFasterLinkOrAThirdPeerIsNoSlower(t *testing.T) {
+	for _, rows := range []int{1, 2} {
+		var slower []Forecast
+		for _, mbit := range []float64{20, 50, 100, 300, 1000} {
+			machines := slices.Repeat([]Machine{{Step: 7.6, Rate: mbit * 1e6 / 8}}, 4)
+			job := Job{Params: 38e6, Steps: 1000, MicroBatches: 4, Rows: rows, Machines: machines}
+			all, err := job.Forecasts([]int{2, 3, 4})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, f := range all {
+				if f.Speedup < all[max(i-1, 0)].Speedup || slower != nil && f.Speedup < slower[i].Speedup {
+					t.Errorf("%d rows at %v Mbit/s: %+v after %+v", rows, mbit, all, slower)
+				}
+			}
+			slower = all
 		}
 	}
 }

@@ -7,13 +7,15 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/starling-ml/starling/internal/gradient"
 )
 
 // worthwhile is the least factor by which more peers must shorten a job to be recommended.
 const worthwhile = 1.1
 
-// alwaysNeighbours is the number of peers up to which the default graph is full, as shared batches need.
-const alwaysNeighbours = 5
+// alwaysNeighbours is the number of peers up to which the graph of a new run is full, as shared batches need.
+const alwaysNeighbours = 16
 
 // WriteTable writes forecasts of the job as text, with advice.
 func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
@@ -26,13 +28,7 @@ func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 	for _, f := range forecasts {
 		fmt.Fprintf(table, "%d\t%.1f\t%s\t%s\t%.1fx\t", f.Peers, f.Interval, clock(f.Training), clock(f.Ending), f.Speedup)
 		fmt.Fprintf(table, "%s\t", f.Limit)
-		if f.Portion > 0 {
-			fmt.Fprintf(table, "  each takes up to %d of %d micro-batches", f.Portion, j.MicroBatches)
-		}
-		if f.Portion > 0 && f.Peers > alwaysNeighbours {
-			fmt.Fprint(table, ", on a full graph")
-		}
-		fmt.Fprintln(table)
+		fmt.Fprintln(table, j.division(f))
 		if f.Speedup >= worthwhile*best.Speedup {
 			best = f
 		}
@@ -50,6 +46,24 @@ func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 	text.WriteString(j.linkAdvice(slices.MaxFunc([]Forecast{best, forecasts[0]}, byPeers)))
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// division describes how the peers would share each batch, or returns "".
+func (j Job) division(f Forecast) string {
+	if f.Portion == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("  each takes up to %d of %d micro-batches", f.Portion, j.MicroBatches)
+	if f.Rows {
+		text = fmt.Sprintf("  each takes up to %d of %d rows", f.Portion, j.layout().Rows)
+	}
+	if f.Bits < int(gradient.Exact) {
+		text += fmt.Sprintf(", in %d bits", f.Bits)
+	}
+	if f.Peers > alwaysNeighbours {
+		text += ", on a full graph"
+	}
+	return text
 }
 
 func byPeers(a, b Forecast) int { return a.Peers - b.Peers }

@@ -12,8 +12,10 @@ func codecs() {
 	encodeBF16()
 	decodeBF16()
 	spread()
-	encodeInt8()
+	order := packOrder()
+	encodeInt8(order)
 	decodeInt8()
+	levels(order)
 }
 
 func encodeBF16() {
@@ -60,11 +62,16 @@ func spread() {
 	p.leave()
 }
 
-func encodeInt8() {
+// packOrder returns the permutation that orders four vectors after they were packed into bytes.
+func packOrder() Mem {
 	order := GLOBL("int8Order", RODATA|NOPTR)
 	for i, word := range []uint32{0, 4, 1, 5, 2, 6, 3, 7} {
 		DATA(4*i, U32(word))
 	}
+	return order
+}
+
+func encodeInt8(order Mem) {
 	TEXT("encodeInt8AVX2", NOSPLIT, "func(levels []byte, x, base []float32, scale float32)")
 	l := over("x")
 	levels, x, base, scale := l.at(slice("levels"), 1), l.floats("x"), l.floats("base"), argument("scale")

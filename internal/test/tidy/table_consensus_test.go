@@ -37,10 +37,19 @@ var consensusRules = map[string]importRule{
 		why:  "the store knows where parameters are, and nothing of peers or time",
 		pure: true,
 	},
+	"internal/gradient": {pure: true, may: []string{"vec", "internal/floats"}, why: "a code knows no peers"},
+	"internal/stepcost": {
+		pure: true,
+		may:  []string{"consensus/protocol", "consensus/shard", "internal/gradient"},
+		why:  "agents and estimates use one model",
+	},
 	"internal/summing": {
 		pure: true,
-		may:  []string{"consensus/protocol", "consensus/shard", "train", "vec", "internal/seed", "internal/floats"},
-		why:  "both drivers run it beside the lifecycle",
+		may: []string{
+			"consensus/protocol", "consensus/shard", "train", "vec", "internal/seed", "internal/floats", "internal/gradient",
+			"internal/stepcost",
+		},
+		why: "both drivers run it beside the lifecycle",
 	},
 	"consensus/internal/exchange": {
 		may: []string{

@@ -38,7 +38,7 @@ var nodeRules = map[string]importRule{
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/sums": {
-		may:    []string{"consensus/protocol", "internal/summing", "internal/floats", "internal/frame"},
+		may:    []string{"consensus/protocol", "internal/summing", "internal/frame"},
 		others: []string{"go.uber.org/zap"},
 		why:    "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
 	},
@@ -68,7 +68,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node/internal/report": {
 		may: []string{
-			"internal/notice",
+			"internal/notice", "internal/summing", "internal/gradient",
 			"consensus", "gossip", "observe", "train", "train/task", "settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
 			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol",
@@ -78,6 +78,7 @@ var nodeRules = map[string]importRule{
 	"node": {
 		may: []string{
 			"internal/notice", "internal/sequence", "internal/environ", "internal/summing", "internal/floats",
+			"internal/gradient",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard", "consensus/protocol",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/internal/notice"
 )
 
@@ -20,11 +21,15 @@ type divisions struct {
 // steadyBlocks is the number of blocks for which a division must last to be reported.
 const steadyBlocks = 4
 
-// Division is called for each block, and prints how the peers divide a batch when that has changed.
-func (r *Reporter) Division(d protocol.Division) {
+// printDivision prints how the peers divide a batch when that has changed.
+func (r *Reporter) printDivision(d protocol.Division, bits gradient.Bits) {
 	s := &r.divisions
 	s.shared = d.Shared()
-	if text := describeDivision(d); text != s.latest {
+	text := describeDivision(d)
+	if d.Peers > 1 && bits != gradient.Exact {
+		text += fmt.Sprintf("; gradients are compressed to %d bits", bits)
+	}
+	if text != s.latest {
 		s.latest = text
 		s.blocks = 0
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
 )
 
 func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
@@ -16,7 +17,7 @@ func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
 	}}
 	repeat := func(blocks int, d protocol.Division) {
 		for range blocks {
-			r.Division(d)
+			r.printDivision(d, gradient.Exact)
 		}
 	}
 	four := protocol.Division{Portion: protocol.Portion{Of: 8}, Peers: 4, Least: 2, Most: 2}

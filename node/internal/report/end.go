@@ -94,6 +94,7 @@ func (r *Reporter) printAchievement(e End, rows []observe.PeerState) {
 	}
 	r.Say("steps      %s", r.stepsPerPeer(e, rows))
 	if e.Job != nil {
+		r.printUsage()
 		r.printSamples(*e.Job)
 		r.printHolds(*e.Job)
 	}

@@ -41,7 +41,8 @@ func TestLastLines(t *testing.T) {
 			}},
 			false,
 			"result     step 70 of 70 (100 %), speed-up 1.8x over the fastest peer alone\n" +
-				"steps      a 40 (this peer), bee 38, c at least 5\n" + model + done + "70\n",
+				"steps      a 40 (this peer), bee 38, c at least 5\n" +
+				"method     approximate: the peers averaged their models\n" + model + done + "70\n",
 		},
 	} {
 		var said strings.Builder

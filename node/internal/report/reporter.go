@@ -50,6 +50,7 @@ type Reporter struct {
 	fetch *fetch // nil unless the model is being fetched
 
 	divisions divisions
+	usage     usage
 }
 
 // Status is the state of the peer at a tick.

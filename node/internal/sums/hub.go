@@ -85,11 +85,11 @@ func (h *Hub) stillDials(peer protocol.Peer) bool {
 	return h.dialling[peer]
 }
 
-// LastStep returns the results of summing.Machine.Division and WholeStep.
-func (h *Hub) LastStep() (protocol.Division, protocol.Duration) {
+// LastStep returns the results of summing.Machine.Report and WholeStep.
+func (h *Hub) LastStep() (summing.Report, protocol.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.machine.Division(), h.machine.WholeStep()
+	return h.machine.Report(), h.machine.WholeStep()
 }
 
 // Close ends all links, and any wait of the trainer. h may be nil.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 
-	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/internal/frame"
 	"github.com/starling-ml/starling/internal/summing"
 )
@@ -18,6 +17,7 @@ const maxBody = 1 << 16
 type request struct {
 	Kind string `json:"kind"`
 	summing.Begin
+	summing.Part
 	summing.Submit
 }
 
@@ -58,24 +58,31 @@ func readEvent(in io.Reader, size int) (summing.Event, error) {
 	switch {
 	case r.Kind == "begin" && blob == 0 && r.Valid():
 		return r.Begin, nil
-	case r.Kind == "submit" && blob == 4*uint64(size):
-		r.Values = make([]float32, size)
-		_, err = io.ReadFull(in, floats.Bytes(r.Values))
+	case r.Kind == "part" && blob < 4*uint64(size):
+		r.Part.Data, err = readBlob(in, blob)
+		return r.Part, err
+	case r.Kind == "submit" && blob > 0 && blob <= 4*uint64(size):
+		r.Submit.Data, err = readBlob(in, blob)
 		return r.Submit, err
 	case r.Kind == "give" && blob > 0 && blob <= uint64(summing.MaxState(size)):
-		state := make([]byte, blob)
-		_, err = io.ReadFull(in, state)
+		state, err := readBlob(in, blob)
 		return summing.Give{State: state}, err
 	}
 	return nil, fmt.Errorf("%w: %.20q with a blob of %d bytes is outside the limits", ErrRequest, r.Kind, blob)
+}
+
+func readBlob(in io.Reader, size uint64) ([]byte, error) {
+	blob := make([]byte, size)
+	_, err := io.ReadFull(in, blob)
+	return blob, err
 }
 
 func writeInstruction(out io.Writer, i summing.Instruction) (err error) {
 	blob := len(i.State)
 	parts := net.Buffers{nil, i.State}
 	for _, chunk := range i.Sum {
-		blob += 4 * len(chunk)
-		parts = append(parts, floats.Bytes(chunk))
+		blob += len(chunk)
+		parts = append(parts, chunk)
 	}
 	if parts[0], err = frame.Head(i, uint64(blob)); err == nil {
 		_, err = parts.WriteTo(out)

@@ -21,9 +21,12 @@ func TestAScriptsMessageOutsideTheLimitsEndsItsConnection(t *testing.T) {
 	for input, want := range map[string]error{
 		begin + submit + submit + begin + begin: io.EOF,
 		submit:                                  ErrRequest,
-		begin + message(`{"kind": "give"}`, 1<<40):                                           ErrRequest,
-		message(`{"kind": "begin", "offer": {"size": 1}}`, 0):                                ErrRequest,
-		message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2, "rows": 3}}`, 0): ErrRequest,
+		begin + message(`{"kind": "give"}`, 1<<40):                                              ErrRequest,
+		message(`{"kind": "begin", "offer": {"size": 1}}`, 0):                                   ErrRequest,
+		message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2, "rows": 3}}`, 0):    ErrRequest,
+		begin + message(`{"kind": "part"}`, 4):                                                  ErrRequest,
+		message(`{"kind": "begin", "offer": {"size": 1, "coded": 128, "micro_batches": 2}}`, 0): ErrRequest,
+		message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2}, "sizes": {}}`, 0):  ErrRequest,
 		message(`[]`, 0): ErrRequest,
 		message(strings.Repeat(" ", maxBody+1), 0): ErrRequest,
 	} {

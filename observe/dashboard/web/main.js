@@ -46,11 +46,16 @@ function drawProgress({ progress, ended }) {
   return [...totals, ["Speed-up", speedup ? `${speedup.toFixed(1)}x` : "-"]];
 }
 
-/** Shows the gain and the figures that limit it, while the run trains. @param {Mesh} mesh */
+/** Shows the kind of sums, or the gain and the figures that limit it, while the run trains. @param {Mesh} mesh */
 function drawGain({ progress, ended }) {
   const line = find("#gain");
   line.hidden = !progress || ended !== "" || progress.step === progress.total;
   if (!progress) return;
+  if (progress.sum_bits) {
+    const sums = progress.sum_bits === 32 ? "exact sums" : `gradients compressed to ${progress.sum_bits} bits`;
+    setText(line, `The peers share each batch · ${sums}`);
+    return;
+  }
   const { gain, combined_speed: speed, exchange_steps: steps } = progress;
   setText(line, [
     `Gain on the learning rate ${gain.toFixed(2)}`,

@@ -21,7 +21,10 @@ const columns = [
   { title: "Accuracy", value: (p) => p.values[ACCURACY], format: (x) => figure(x, 3), optional: true },
   { title: "Time/step", value: (p) => p.step_s || null, format: seconds },
   { title: "Steps/s", value: (p) => p.values[RATE], format: (x) => figure(x, 3) },
+  { title: "Portion", value: (p) => p.sharing?.portion_ratio, format: percent, optional: true },
+  { title: "Computing", value: (p) => p.sharing?.computing_ratio, format: percent, optional: true },
   { title: "Waiting", value: (p) => p.values[WAITING], format: percent },
+  { title: "Exchanging", value: (p) => p.sharing?.exchanging_ratio, format: percent, optional: true },
   { title: "Influence", value: (p) => p.influence || null, format: share },
 ];
 

@@ -4,12 +4,13 @@
  * @typedef {(number | null)[]} Curve
  * @typedef {{to: number, role: string, path?: string, averaged: number?, fresh: number?, influence: number?}} Link
  * @typedef {{id: string, name: string, state: string, self?: boolean, slowed?: number, step: number, step_s: number?,
- *   influence: number?, values: Record<string, number?>, links: Link[]}} Peer
+ *   influence: number?, values: Record<string, number?>, links: Link[], sharing?: Sharing}} Peer
+ * @typedef {{portion_ratio: number, computing_ratio: number, exchanging_ratio: number}} Sharing
  * @typedef {{name: string, label?: string, recipe: string, topology: string, virtual?: boolean,
  *   note?: string, actions?: string[]}} Run
  * @typedef {{id: string, what: string, next: string, text?: string, peers: string[]}} Warning
  * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number,
- *   combined_speed?: number, exchange_steps?: number}} Progress
+ *   combined_speed?: number, exchange_steps?: number, sum_bits?: number}} Progress
  * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
  *   warnings: Warning[], progress?: Progress, scores?: Scores}} Mesh
  * @typedef {{rows: number, loss?: number, accuracy?: number, rmse?: number}} Score

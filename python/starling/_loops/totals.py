@@ -9,8 +9,8 @@ from typing import Any
 
 from .._hooks import source, variables
 from .._summing.figures import is_figure
-from .._summing.gradients import TALLIES
 from .._summing.step import SharedStep, Step
+from .._summing.vector import TALLIES
 
 Scope = Mapping[str, Any]
 

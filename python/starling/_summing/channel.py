@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from ..link import Link
@@ -17,6 +19,7 @@ class Channel:
     def __init__(self, address: str) -> None:
         self._address = address
         self._link: Link | None = None
+        self._copies = 0
 
     def ask(self, kind: str, blob: Any, vector: Any, **fields: Any) -> dict[str, Any]:
         """Send a message, and return the instruction. A sum is written to vector, and a state is in its field state."""
@@ -25,7 +28,8 @@ class Channel:
             link.send(kind, blob, **fields)
             answer, size = link.read_head()
             if answer["action"] == "apply":
-                link.read_into(vector)
+                with self.copying():
+                    link.read_into(vector[:size])
             else:
                 answer["state"] = bytearray(size)
                 link.read_into(answer["state"])
@@ -37,10 +41,23 @@ class Channel:
             raise
         return answer
 
-    def give(self, state: Any) -> None:
-        """Send the state for which an instruction has asked."""
-        with suppress(OSError):  # the next step will notice
-            self._connect().send("give", state)
+    def tell(self, kind: str, blob: Any, **fields: Any) -> None:
+        """Send a message that has no answer."""
+        if self._link is not None:
+            with suppress(OSError):  # the next question will notice
+                self._link.send(kind, blob, **fields)
+
+    @contextmanager
+    def copying(self) -> Iterator[None]:
+        """Count some time as a part of the exchange."""
+        began = time.perf_counter_ns()
+        yield
+        self._copies += time.perf_counter_ns() - began
+
+    def take_copies(self) -> int:
+        """Return the nanoseconds of copying since the last call."""
+        copies, self._copies = self._copies, 0
+        return copies
 
     def close(self) -> None:
         """Take this peer out of the coming sums."""

@@ -45,7 +45,8 @@ class Figures:
         tallies = [1.0, self._hash()]
         for name in None, *self._names:
             terms = [len(piece.parts) * (1.0 if name is None else float(values[name])) for piece, values in task]
-            tallies += sum(terms), terms[-1] if task[-1][0].number == self._length - 1 else 0.0
+            of_last = (term for term, (piece, _) in zip(terms, task) if piece.number == self._length - 1)
+            tallies += sum(terms), sum(of_last)
         return tallies
 
     def end(self, sums: list[float]) -> dict[str, list[Any]]:

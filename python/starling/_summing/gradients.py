@@ -1,104 +1,96 @@
-"""The vector that the peers sum: gradients, changed buffers, and the figures of a step."""
+"""Reads and writes the gradients of some parameters, a bucket at a time."""
 
 from __future__ import annotations
 
-import math
-from functools import cached_property
 from typing import Any, NamedTuple
 
 import torch
 
-TALLIES = 64
+from . import codes
+
+# The values in a bucket. On the host it stays in the cache, and on a device it pays for its kernels.
+HOST_BUCKET = 1 << 18
+DEVICE_BUCKET = 1 << 21
 
 
-class Sections(NamedTuple):
-    """The parts of the vector."""
+class Span(NamedTuple):
+    """The values of one gradient in one bucket."""
 
-    gradients: Any
-    buffers: Any  # times the parts of the task, if it has changed them
-    dense: Any  # 1 for a parameter with a dense gradient
-    sparse: Any
-    changes: Any  # the parts of the task, for a buffer that it has changed
-    losses: Any  # at the first part of each piece
-    trained: Any  # one value: the parts of the task
-    tallies: Any  # what else the loop adds up, such as tokens
+    parameter: int
+    in_gradient: slice
+    in_bucket: slice
 
 
-class Vector:
-    """A vector of float32 in host memory, which is allocated at its first use."""
+class Bucket(NamedTuple):
+    """Whole blocks of the vector."""
 
-    def __init__(self, parameters: list[Any], buffers: list[Any], parts: int) -> None:
+    size: int
+    spans: list[Span]
+
+
+class Gradients:
+    """Each gradient begins with a new block, because its values may be much smaller than those before it."""
+
+    def __init__(self, parameters: list[Any]) -> None:
         self.parameters = parameters
-        self.parts = parts
-        self._gradient_sizes = [p.numel() for p in parameters]
-        self._buffer_sizes = [b.numel() for b in buffers]
-        count = len(parameters)
-        self._sizes = Sections(
-            sum(self._gradient_sizes), sum(self._buffer_sizes), count, count, len(buffers), parts, 1, TALLIES
-        )
-        self.size: int = sum(self._sizes)
+        self.size = 0
+        limit = HOST_BUCKET if parameters[0].device.type == "cpu" else DEVICE_BUCKET
+        spans: dict[int, list[Span]] = {}
+        for i, p in enumerate(parameters):
+            first = 0
+            while first < p.numel():
+                number, at = divmod(self.size + first, limit)
+                count = min(p.numel() - first, limit - at)
+                spans.setdefault(number, []).append(Span(i, slice(first, first + count), slice(at, at + count)))
+                first += count
+            self.size += first + -first % codes.BLOCK
+        self.buckets = [Bucket(min(limit, self.size - number * limit), each) for number, each in spans.items()]
+        self._flat: Any = None  # the gradient that continues in the next bucket
 
-    @cached_property
-    def _values(self) -> Any:
-        return torch.zeros(self.size, dtype=torch.float32, device="cpu")
+    def gather(self, bucket: Bucket, dtype: Any) -> Any:
+        """Return a copy of a bucket, on its device. The calls must begin with the first bucket, and skip none."""
+        values = torch.zeros(bucket.size, dtype=dtype, device=self._device_of(bucket))
+        for span in bucket.spans:
+            p = self.parameters[span.parameter]
+            if span.in_gradient.start == 0:
+                self._flat = None if p.grad is None else _flattened(p.grad.detach())
+            if self._flat is not None:
+                values[span.in_bucket].copy_(self._flat[span.in_gradient])
+            if span.in_gradient.stop == p.numel():
+                self._flat = None
+        return values
 
-    @cached_property
-    def sections(self) -> Sections:
-        """Views of the vector."""
-        return Sections(*self._values.split(list(self._sizes)))
+    def decode(self, data: Any, bits: int, dense: list[float], sparse: list[float]) -> None:
+        """Set the gradients from the bytes of all buckets. One that no peer has used is None, as on one machine."""
+        for bucket in self.buckets:
+            size = codes.size_of(bucket.size, bits)
+            values = codes.decode(data[:size].to(self._device_of(bucket)), bits)
+            data = data[size:]
+            for i, in_gradient, in_bucket in bucket.spans:
+                p = self.parameters[i]
+                if not dense[i] and not sparse[i]:
+                    p.grad = None
+                    continue
+                if in_gradient.start == 0:
+                    gradient = _room_for(p)
+                gradient.view(-1)[in_gradient].copy_(values[in_bucket])
+                if in_gradient.stop == p.numel():
+                    p.grad = _laid_out_like(p, gradient) if dense[i] else gradient.to_sparse(1)
 
-    @cached_property
-    def _places(self) -> list[Any]:
-        """Views of the gradients, in the shapes of their parameters."""
-        places = self.sections.gradients.split(self._gradient_sizes)
-        return [place.view(p.shape) for p, place in zip(self.parameters, places)]
+    def _device_of(self, bucket: Bucket) -> Any:
+        return self.parameters[bucket.spans[0].parameter].device
 
-    @property
-    def memory(self) -> Any:
-        """The bytes of the vector."""
-        return memoryview(self._values.numpy()).cast("B")
 
-    def clear_figures(self) -> None:
-        """Set all but the gradients to zero."""
-        self._values[self._sizes.gradients :].zero_()
+def _flattened(gradient: Any) -> Any:
+    return (gradient.to_dense() if gradient.is_sparse else gradient).reshape(-1)
 
-    def is_finite(self) -> bool:
-        """Report whether all gradients are finite."""
-        gradients = self.sections.gradients
-        return math.isfinite(gradients.sum()) or bool(gradients.isfinite().all())  # the quicker sum may overflow
 
-    def take_gradients(self) -> None:
-        """Copy the parameters' gradients into the vector."""
-        dense, sparse = self.sections.dense.numpy(), self.sections.sparse.numpy()
-        for i, (p, place) in enumerate(zip(self.parameters, self._places)):
-            if p.grad is None:
-                place.zero_()
-                continue
-            (sparse if p.grad.is_sparse else dense)[i] = 1
-            place.copy_(p.grad.detach().to_dense() if p.grad.is_sparse else p.grad.detach())
+def _room_for(p: Any) -> Any:
+    """Return a contiguous tensor for a parameter's gradient."""
+    if p.grad is not None and not p.grad.is_sparse and p.grad.is_contiguous():
+        return p.grad.detach()
+    return torch.empty(p.shape, dtype=p.dtype, device=p.device)
 
-    def give_gradients(self) -> None:
-        """Copy the vector into the parameters' gradients. One that no peer has used has none, as on one machine."""
-        s = self.sections
-        for p, place, dense, sparse in zip(self.parameters, self._places, s.dense.tolist(), s.sparse.tolist()):
-            p.grad = None
-            if dense:
-                p.grad = torch.empty_like(p).copy_(place)
-            elif sparse:
-                p.grad = place.to_sparse(1).to(p.device, p.dtype)
 
-    def take_buffers(self, buffers: list[Any], before: list[Any], parts: int) -> None:
-        """Copy the buffers that a task has changed into the vector, and undo that change."""
-        for i, (now, old, place) in enumerate(zip(buffers, before, self.sections.buffers.split(self._buffer_sizes))):
-            if not torch.equal(now, old):
-                if parts:
-                    place.view(now.shape).copy_(now).mul_(parts)
-                self.sections.changes[i] = parts
-                now.copy_(old)
-
-    def give_buffers(self, buffers: list[Any]) -> None:
-        """Give each buffer its mean over the tasks that have changed it."""
-        s = self.sections
-        for buffer, place, parts in zip(buffers, s.buffers.split(self._buffer_sizes), s.changes.tolist()):
-            if parts:
-                buffer.copy_(place.view(buffer.shape) / parts)
+def _laid_out_like(p: Any, gradient: Any) -> Any:
+    return gradient if p.stride() == gradient.stride() else torch.empty_like(p).copy_(gradient)

@@ -11,10 +11,11 @@ from typing import Any
 from ..mesh import Mesh
 from . import portable
 from .channel import Channel
-from .gradients import Vector
 from .order import Order
 from .replica import Replica
 from .step import Batch, SharedStep, Step
+from .upload import Upload
+from .vector import Vector
 
 log = logging.getLogger("starling")
 
@@ -44,7 +45,8 @@ class Sharing:
         self.step: Step | None = None  # until its turn
         self.common = False  # the latest step has read the script's batch
         self.offers = mesh.session.clock.reading.sharing
-        self._vector: Vector | None = None
+        self.sizes: Callable[[Batch], Any] = lambda _: None  # reads a batch early, and returns the tokens of its rows
+        self._upload: Upload | None = None
         self._continues = False  # the replica is as the agent's last instruction has left it
         self._copy: dict[str, Any] | None = None  # an instruction to load a state, until the loop has reached its step
 
@@ -80,6 +82,8 @@ class Sharing:
         session, clock = self._session, self._session.clock
         is_attached = self._mesh.connection.attached and not session.stopped and not clock.reading.finished
         self._continues &= not isinstance(self.step, SharedStep) or self.step.answer["action"] == "apply"
+        if self._upload:  # the script may have caught an error in the last step
+            self._upload.release()
         self._keep_copy()
         if self._copy and self._copy["head"]["step"] <= clock.origin + batch.number:
             self._copy = None
@@ -106,34 +110,37 @@ class Sharing:
         return f"{self.order.key} {self._session.clock.origin + batch.number}"
 
     def _offer(self, batch: Batch) -> Step:
-        if self._vector is None or self._vector.parts != batch.layout.parts:
-            self._vector = Vector(self.replica.parameters, self.replica.buffers(), batch.layout.parts)
-        answer = self._copy or self._ask(batch, self._vector, self._continues)
+        if self._upload is None or self._upload.vector.parts != batch.layout.parts:
+            vector = Vector(self.replica.parameters, self.replica.buffers(), batch.layout.parts)
+            self._upload = Upload(vector, self._channel)
+        answer = self._copy or self._ask(batch, self._upload.vector, self._continues)
         if answer["action"] == "describe":
             self._continues = False
-            answer = self._ask(batch, self._vector, probes=True)
+            answer = self._ask(batch, self._upload.vector, probes=True)
         self._continues = answer["action"] not in ("whole", "alone")
         if answer.get("own_data") and self._session.coverage is not None:
             self._session.coverage.separate()
         if not self._continues:
             return Step(batch, common=answer["action"] == "alone")
-        step = SharedStep(batch, self._session, self._channel, self.replica, self._vector)
+        step = SharedStep(batch, self._session, self._channel, self.replica, self._upload)
         step.begin(answer, self._seed(batch))
         return step
 
     def _ask(self, batch: Batch, vector: Vector, probes: bool) -> dict[str, Any]:
         """Without a probe, the answer is no sum, and nothing waits for a device."""
         clock = self._session.clock
-        course = {"size": vector.size, "total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
+        course = {"total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
         fields: dict[str, Any] = {
-            "offer": {**batch.layout._asdict(), **course},
+            "offer": {**batch.layout._asdict(), **course, "size": vector.size, "coded": vector.gradients.size},
             "step": clock.origin + batch.number,
             "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
             "depth": self.replica.counts.depth,
+            "copies": self._channel.take_copies(),
         }
         if probes:
             this_pass = zlib.crc32(f"{self.order.key} {clock.origin} {batch.epoch}".encode())
             fields["probe"] = {**self.replica.probe(), "data": self.order.signature(batch.epoch), "pass": this_pass}
+            fields["sizes"] = self.sizes(batch)
         if probes and not self._continues:
             fields["origin"] = self.replica.checksum() << 32 | self.order.key | 1
         with self._session.slowdown.waiting():
@@ -184,7 +191,7 @@ class Sharing:
     def _pass_state(self, answer: dict[str, Any]) -> bool:
         try:
             if answer.get("give"):
-                self._channel.give(portable.encode(self.replica.state()))
+                self._channel.tell("give", portable.encode(self.replica.state()))
             elif answer["action"] == "load":
                 self.replica.load(portable.decode(answer["state"]))
                 self._session.watch.mark()
@@ -201,4 +208,6 @@ class Sharing:
     def close(self) -> None:
         """Take this peer out of the coming sums, until the next step begins."""
         self.after_change()
+        if self._upload:
+            self._upload.release()
         self._channel.close()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import torch
@@ -11,8 +11,8 @@ import torch
 from .._clock import slowdown
 from .._session.session import Session
 from .channel import Channel
-from .gradients import Vector
 from .replica import Replica
+from .upload import Upload
 
 
 class Layout(NamedTuple):
@@ -49,8 +49,9 @@ class Piece(NamedTuple):
     """Some of the parts of one micro-batch."""
 
     number: int  # of the micro-batch in its step
-    parts: range
+    parts: Sequence[int]  # in rising order
     of: int
+    trims: bool = False  # it should drop the padding that its rows do not need
 
     @property
     def share(self) -> float:
@@ -63,6 +64,15 @@ def pieces_of(batch: Batch, first: int, count: int) -> list[Piece]:
     grain = batch.layout.grain
     cuts = ((i, range(max(first - i * grain, 0), min(first + count - i * grain, grain))) for i in range(batch.length))
     return [Piece(i, parts, grain) for i, parts in cuts if parts]
+
+
+def _task_of(batch: Batch, answer: dict[str, Any]) -> list[Piece]:
+    """Return the pieces that an instruction asks for."""
+    if "calls" not in answer:
+        return pieces_of(batch, **answer["task"])
+    grain, trims = batch.layout.grain, answer.get("trims", False)
+    pieces = (Piece(rows[0] // grain, sorted(row % grain for row in rows), grain, trims) for rows in answer["calls"])
+    return [piece for piece in pieces if piece.number < batch.length]
 
 
 class Step:
@@ -78,9 +88,10 @@ class Step:
         self.offered = offered
         self.task = pieces_of(batch, 0, batch.layout.parts)
 
-    def pieces(self) -> Iterator[Piece]:
-        """Yield the pieces of all tasks, for a loop that has its micro-batches at hand."""
+    def pieces(self, prepare: Callable[[list[Piece]], None]) -> Iterator[Piece]:
+        """Yield the pieces of all tasks, for a loop that has its micro-batches at hand. prepare gets each task."""
         while self.task:
+            prepare(self.task)
             for piece in self.task:
                 self.begin_work(piece)
                 yield piece
@@ -106,13 +117,14 @@ class Step:
 class SharedStep(Step):
     """A step whose gradient is a sum over peers."""
 
-    def __init__(self, batch: Batch, session: Session, channel: Channel, replica: Replica, vector: Vector) -> None:
+    def __init__(self, batch: Batch, session: Session, channel: Channel, replica: Replica, upload: Upload) -> None:
         super().__init__(batch, common=True)
         self._session = session
         self._channel = channel
         self._replica = replica
-        self._vector = vector
-        self._earlier = [p.grad for p in vector.parameters]  # they count once, with the first part of the batch
+        self._upload = upload
+        self._vector = upload.vector
+        self._earlier = [p.grad for p in self._vector.parameters]  # they count once, with the batch's first part
         self._buffers = [b.clone() for b in replica.buffers()]
         self._began: float | None = None
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
@@ -135,6 +147,8 @@ class SharedStep(Step):
         if self._left:  # or else the loop only needs something to do, and the result is discarded
             self._left -= 1
             self._parts += len(piece.parts)
+            if not self._left:
+                self._upload.overlap()
         self._frozen = self._replica.sample_frozen(self.batch.number)
         self._began = time.perf_counter()
 
@@ -152,19 +166,24 @@ class SharedStep(Step):
         if self._parts:
             self._losses.append((self._place(piece), loss.detach()))
 
+    def substitute(self, piece: Piece, trained: Piece) -> None:
+        """Note that the loop trains other rows of a micro-batch than it was asked to."""
+        self._surplus += len(trained.parts) - len(piece.parts)
+
     def submit(self, repeats: bool) -> None:
         self.end_work()
         self._follow(self._send(repeats) if self.answer["action"] == "train" else self.answer)
 
     def _place(self, piece: Piece) -> int:
-        return piece.number * piece.of + piece.parts.start
+        return piece.number * piece.of + piece.parts[0]
 
     def _follow(self, answer: dict[str, Any], must_train: bool = False) -> None:
         self.answer = answer
         trains = answer["action"] == "train"
         self.task = []
         if trains:
-            self._begin_task(pieces_of(self.batch, **answer["task"]))
+            self._begin_task(_task_of(self.batch, answer))
+            self._upload.begin(answer["bits"], self.batch.number)
         if self.task:
             return
         if trains and self.batch.layout.repeats:  # a short batch lacks that range
@@ -178,51 +197,53 @@ class SharedStep(Step):
         self.task = pieces
         self._left = len(pieces)
         self._parts = 0  # of the pieces that have begun
+        self._surplus = 0
         self._work = 0.0
         self._losses: list[tuple[int, Any]] = []
-        is_first = bool(pieces) and self._place(pieces[0]) == 0
+        is_first = any(self._place(piece) == 0 for piece in pieces)
         for p, earlier in zip(self._vector.parameters, self._earlier):
             p.grad = earlier.clone() if is_first and earlier is not None else None
 
     def _send(self, repeats: bool) -> dict[str, Any]:
         vector, sections = self._vector, self._vector.sections
-        vector.clear_figures()
-        if self._parts:
-            vector.take_gradients()
-        else:
-            sections.gradients.zero_()
+        for p in () if self._parts else vector.parameters:
+            p.grad = None
+        vector.begin_figures()
         vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
         self.changes_frozen = not all(torch.equal(*pair) for pair in self._frozen_pairs)
-        sections.trained[0] = self._parts
+        sections.trained[0] = self._parts + self._surplus
         for place, loss in self._losses:
             sections.losses[place] = float(loss)
         for i, figure in enumerate(self.tally()):
             sections.tallies[i] = figure if self._parts else 0
+        with self._channel.copying():
+            rest = self._upload.finish()
         # Where no peer can repeat the task, an overflow must reach all scalers.
-        is_suspect = not vector.is_finite() and (self.batch.layout.repeats or not self._replica.has_scaler())
-        is_timed = self._parts == self.answer["task"]["count"] and not self._left
+        is_suspect = not self._upload.is_finite and (self.batch.layout.repeats or not self._replica.has_scaler())
+        is_timed = self._parts == self.answer["task"]["count"] and not self._left and not self._surplus
         work = round(1e9 * self._work * slowdown.factor()) if is_timed else 0
         fields = {"work": work, "faulty": is_suspect or self._left > 0, "repeats": repeats}
         with self._session.slowdown.waiting():
-            return self._channel.ask("submit", vector.memory, vector.memory, **fields)
+            return self._channel.ask("submit", rest, vector.memory, **fields)
 
     def _conclude(self) -> None:
         """Give the parameters their gradients. From here on, all peers draw the same random numbers."""
         self._session.generators.seed(self._seed)
         self._earlier = []
         vector, grain = self._vector, self.batch.layout.grain
-        trained, parts = self._parts, self.batch.length * grain
+        trained, parts = self._parts + self._surplus, self.batch.length * grain
         if self.answer["action"] == "apply":
-            vector.give_gradients()
+            with self._channel.copying():
+                vector.give_sum(self.answer["bits"])
             vector.give_buffers(self._replica.buffers())
             trained = round(float(vector.sections.trained))
             self.losses = vector.sections.losses[:parts].view(-1, grain).sum(1).tolist()
             self.tallies = vector.sections.tallies.tolist()
-            self._replica.counts.missed += parts - trained
+            self._replica.counts.missed += max(parts - trained, 0)
         else:
             for place, loss in self._losses:
                 self.losses[place // grain] += float(loss)
-        if 0 < trained < parts:
+        if 0 < trained != parts:
             self._rescale(parts / trained)
         if all(p.grad is None for p in vector.parameters) and self._replica.has_scaler():  # it insists on a gradient
             for p in vector.parameters:

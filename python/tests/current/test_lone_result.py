@@ -272,3 +272,25 @@ def test_peers_with_other_data_say_so_and_train_all_of_theirs(tmp_path):
 
     assert together(tmp_path, script, SHARED) == [set(range(32)), set(range(1, 33))]
     assert "the peers' data or their order differ" in (tmp_path / "a/log").read_text()
+
+
+@pytest.mark.parametrize(("bits", "method", "bound"), [(4, "compressed", 0.3), (32, "exact", 1e-5)])
+def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, method, bound):
+    def script(_):
+        torch.manual_seed(0)
+        model, x = nn.Sequential(nn.Linear(600, 600), nn.Tanh(), nn.Linear(600, 300)), torch.randn(3, 2, 8, 600)
+        before = parameters_to_vector(model.parameters())
+        optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 1), model)
+        for step in map(int, starling.steps(len(x), skip=True)):
+            for i in starling.accumulate(2):
+                model(x[step, i]).square().mean().backward()
+            optimizer.step()
+            optimizer.zero_grad()
+        return (parameters_to_vector(model.parameters()) - before).detach()
+
+    a, b = together(tmp_path, script, SHARED, "--set=network.upload_limit=40Mbit", f"--set=train.min_bits={bits}")
+    lone, log = script(0), (tmp_path / "a/log").read_text()
+    assert torch.equal(a, b)
+    assert (a - lone).norm() < bound * lone.norm()
+    assert f"method     {method}" in log
+    assert "time       a trained" in log

@@ -127,7 +127,7 @@ def test_a_backup_completes_the_batch(train, make):
 
 def assert_same(shared, alone):
     torch.testing.assert_close(weights(shared), weights(alone))
-    for key in "loss", "grad_norm", "num_tokens", "train_loss":
+    for key in "loss", "grad_norm", "num_tokens", "train_loss", "entropy", "mean_token_accuracy":
         got, want = ([entry.get(key, 0) for entry in each.state.log_history] for each in (shared, alone))
         assert got == pytest.approx(want, rel=1e-4)
 
@@ -135,23 +135,6 @@ def assert_same(shared, alone):
 @pytest.mark.parametrize("start", [3, 16])
 def test_a_joining_peer_reads_the_batch_of_the_run(train, start):
     assert batches(train(always((0, 16)), start=start)) == batches(train(None))[start:]
-
-
-def with_batch_norm(**options):
-    trainer = language_model(**options)
-    trainer.model.transformer.ln_f = torch.nn.BatchNorm1d(20)
-    return trainer
-
-
-def with_own_loss(**options):
-    trainer = language_model(**options)
-    trainer.compute_loss = lambda model, inputs, **_: model(**inputs).logits.var(0).mean()
-    return trainer
-
-
-@pytest.mark.parametrize("make", [trainer_of, packed_by_trl, with_batch_norm, with_own_loss])
-def test_rows_that_may_depend_on_each_other_are_not_offered(train, make):
-    assert not train(always((0, 16)), make, max_steps=1).messages[0]["batch"]["splits"]
 
 
 def test_a_peer_with_smaller_micro_batches_trains_the_same_rows(train):

@@ -50,18 +50,15 @@ class Logs:
         train = metrics.get("train") if isinstance(metrics, dict) else None
         return train if isinstance(train, dict) and all(isinstance(each, list) for each in train.values()) else {}
 
-    def take_metrics(self, piece: Piece) -> None:
-        """Take the metrics of a piece from the trainer."""
+    def take_metrics(self, piece: Piece, weight: float) -> None:
+        """Take the metrics and tokens of a piece from the trainer. weight is its share of the micro-batch's labels."""
         taken = {}
         for name, values in self._metrics().items():
             if name != "num_tokens" and len(values) == self._lengths.get(name, 0) + 1 and is_figure(values[-1]):
-                taken[name] = values.pop()
+                taken[name] = values.pop() * (weight / piece.share)
         self._figures.add(piece, taken)
-
-    def count_tokens(self, counts: bool) -> None:
-        """Take the tokens of a piece from the trainer. They do not count if another piece has the same."""
         if hasattr(self._trainer, TOKENS):
-            self._task_tokens += getattr(self._trainer, TOKENS) - self._tokens if counts else 0
+            self._task_tokens += getattr(self._trainer, TOKENS) - self._tokens
             setattr(self._trainer, TOKENS, self._tokens)
 
     def _tally(self) -> list[float]:

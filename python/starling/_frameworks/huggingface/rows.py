@@ -1,29 +1,121 @@
-"""Decides whether peers may divide the rows of a Hugging Face Trainer's micro-batch."""
+"""Divides the rows of a Hugging Face Trainer's micro-batches, as far as trials show that to be right."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
-# The modules whose training_step and compute_loss are known not to relate the rows of a batch.
-PLAIN_TRAINERS = ("transformers.trainer", "trl.trainer.sft_trainer")
-# The ends of the names of models whose loss is a mean over tokens, and of those with one over rows.
-OVER_TOKENS = ("ForCausalLM", "LMHeadModel")
-OVER_ROWS = ("ForSequenceClassification", "ForImageClassification")
+from ..._hooks.trainer import Overrides
+from ..._loops.sharing import fresh
+from ..._summing.step import Batch, Layout, Piece
+from .micro_batch import MicroBatch, Weighting
+from .trial import Outcome, Trial
+
+MAX_SIZED_ROWS = 1024  # these two are limits of the agent
+MAX_TOKENS = 1 << 20
+# A loss may gain a term during the run, so trials are repeated at this step, and whenever the steps have quadrupled.
+FIRST_REPEAT = 64
+
+Train = Callable[[Any], Any]  # runs training_step
 
 
-def are_independent(trainer: Any) -> bool:
-    """Report whether the loss of a micro-batch is known to be a mean of the losses of its rows."""
-    model = trainer.model.get_base_model() if hasattr(trainer.model, "get_base_model") else trainer.model
-    methods = trainer.training_step, trainer.compute_loss
-    plain = all(getattr(method, "__module__", "") in PLAIN_TRAINERS for method in methods)
-    if not plain or getattr(trainer, "compute_loss_func", None) or trainer.label_smoother:
-        return False
-    if not type(model).__module__.startswith("transformers.models."):
-        return False
-    balances_experts = hasattr(model.config, "router_aux_loss_coef") or hasattr(model.config, "output_router_logits")
-    has_statistics = any("BatchNorm" in kind.__name__ for layer in model.modules() for kind in type(layer).__mro__)
-    joins_rows = getattr(trainer.args, "packing", False) or getattr(trainer.args, "padding_free", False)
-    if balances_experts or has_statistics or joins_rows:
-        return False
-    counts_tokens = getattr(trainer, "model_accepts_loss_kwargs", False)  # those of the whole step
-    return type(model).__name__.endswith(OVER_ROWS + OVER_TOKENS if counts_tokens else OVER_ROWS)
+class Rows:
+    """The rows of one call of train.
+
+    A trial runs when a task first needs one, so a job pays for it only if rows would shorten its steps. All peers try
+    the same micro-batch. If one cannot be divided, the piece with its first row stands for all of it.
+    """
+
+    def __init__(self, trainer: Any, overrides: Overrides, declared: bool | None) -> None:
+        """declared is the script's share_rows."""
+        self._trainer = trainer
+        self._declared = declared
+        self._outcome = Outcome(trims=declared is None and not trainer.args.torch_compile)  # other shapes recompile
+        self._tried: set[str] = set()  # traits
+        self._age = 0
+        self._batches: list[MicroBatch] = []
+        self._was_divisible = False
+        self._share = 1.0  # of its micro-batch's rows that the model gets
+        self._weight = 1.0  # of their loss
+        if declared is not False:
+            overrides.wrap("compute_loss", self._compute_loss)
+
+    @property
+    def obstacle(self) -> str:
+        """Why rows cannot be divided, or an empty string."""
+        return self._outcome.obstacle
+
+    def begin(self, batch: Batch, micro_batches: list[Any], ends_epoch: bool) -> None:
+        """Take the micro-batches of a step."""
+        self._batches = [MicroBatch(each, batch.layout.grain) for each in micro_batches]
+        self._was_divisible = self._was_divisible or any(each.is_divisible for each in self._batches)
+        if self._batches and not self._was_divisible and not ends_epoch:
+            self._outcome = Outcome("its micro-batches have fields that are not tensors of rows")
+        age = ((batch.number // FIRST_REPEAT).bit_length() + 1) // 2
+        if age != self._age:
+            self._age = age
+            self._tried.clear()
+
+    def sizes(self, layout: Layout, micro_batches: list[Any]) -> dict[str, list[int]] | None:
+        """Return the tokens of each part for the agent, or None if they are unknown."""
+        batches = [MicroBatch(each, layout.grain) for each in micro_batches]
+        padded = [each.width for each in batches for _ in range(each.size)]
+        if not padded or layout.parts > MAX_SIZED_ROWS or not all(0 < width <= MAX_TOKENS for width in padded):
+            return None
+        trimmed = [length for each in batches for length in each.lengths] if self._outcome.trims else padded
+        absent = [0] * (layout.parts - len(padded))
+        return {"padded": padded + absent, "trimmed": trimmed + absent}
+
+    def prepare(self, train: Train, task: list[Piece]) -> None:
+        """Run the trials that a task needs."""
+        if self._declared or not any(piece.share < 1 or piece.trims for piece in task):
+            return
+        while not self.obstacle and (untried := [b for b in self._batches if b.is_divisible and not self._is_tried(b)]):
+            batch = max(untried, key=lambda each: (len(each.traits - self._tried), -each.width))
+            outcome = Trial(self._trainer, partial(self._train_rows, train), batch).run(self._outcome)
+            if outcome is None:
+                return
+            self._outcome = outcome
+            self._tried |= batch.traits
+
+    def feasible(self, piece: Piece) -> Piece:
+        """Return what this peer trains for a piece. That may be no rows."""
+        batch = self._batches[piece.number]
+        if piece.share == 1 and not piece.trims:
+            return piece
+        if not self.obstacle and batch.is_divisible and (self._declared or self._is_tried(batch)):
+            return piece._replace(trims=piece.trims and self._outcome.trims and "padding" in self._tried)
+        return Piece(piece.number, range(piece.of if 0 in piece.parts else 0), piece.of)
+
+    def train(self, train: Train, piece: Piece) -> Any:
+        """Train a feasible piece and return its loss, or None if it has no weight in that of the batch."""
+        batch = self._batches[piece.number]
+        if piece.share == 1 and not piece.trims:
+            return train(fresh(batch.inputs))
+        if not piece.parts or not (weight := batch.weight(piece.parts, self._outcome.weighting)):
+            return None
+        return self._train_rows(train, batch.select(piece.parts, piece.trims), piece.share, weight)
+
+    def share_of_labels(self, piece: Piece) -> float:
+        """Return the weight of a feasible piece in a mean over the labels of its micro-batch."""
+        return 1.0 if piece.share == 1 else self._batches[piece.number].weight(piece.parts, Weighting.SHIFTED_LABELS)
+
+    def _is_tried(self, batch: MicroBatch) -> bool:
+        return batch.traits <= self._tried
+
+    def _train_rows(self, train: Train, inputs: Any, share: float, weight: float | None = None) -> Any:
+        self._share = share
+        self._weight = share if weight is None else weight
+        try:
+            return train(inputs)
+        finally:
+            self._share = self._weight = 1.0
+
+    def _compute_loss(self, compute: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        """Scale the loss of some rows. For a sum that is divided by the step's tokens, the two factors cancel."""
+        if self._share == 1:
+            return compute(*args, **options)
+        if options.get("num_items_in_batch") is not None:
+            options["num_items_in_batch"] = options["num_items_in_batch"] * self._share
+        return compute(*args, **options) * self._weight

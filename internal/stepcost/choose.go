@@ -1,0 +1,117 @@
+package stepcost
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/internal/gradient"
+)
+
+// Peer is a trainer with its link.
+type Peer struct {
+	Trainer
+	Up, Down float64 // bytes per second; 0: unknown or without a limit
+	Busy     bool    // it takes no portion, but needs the sum
+}
+
+func (p Peer) rate() float64 { return min(cmp.Or(p.Up, math.Inf(1)), cmp.Or(p.Down, math.Inf(1))) }
+
+// Step is all that decides the time of a step.
+type Step struct {
+	Batch    Batch
+	Layout   protocol.Layout // that all peers can follow
+	Gradient gradient.Shape
+	MinBits  gradient.Bits
+	Peers    []Peer // not all of them busy
+}
+
+// Choice is a way to take a step.
+type Choice struct {
+	Division
+	Bits     gradient.Bits
+	Sums     []bool            // by peer: it sums a slice
+	Transfer protocol.Duration // after the last trainer has finished
+	Copies   protocol.Duration // between a trainer and its agent, with the coding
+}
+
+// Time returns that of the step, if the exchange does not overlap the last backward pass.
+func (c Choice) Time() protocol.Duration { return c.Compute() + c.Transfer + c.Copies }
+
+const (
+	// A step may take exactMargin times as long to be exact, and widerMargin times for any other wider code. It may
+	// always take slack longer, which is less than its noise.
+	exactMargin, widerMargin = 1.1, 1.03
+	slack                    = protocol.Second / 20
+	// slowerLink is the factor between two rates that measurements of equal links do not reach.
+	slowerLink = 2
+)
+
+// Choose returns the widest code that makes the step nearly as short as any, with the best peers for it.
+func (s Step) Choose() Choice {
+	rates := s.rateClasses()
+	var divisions []Division
+	for _, least := range rates {
+		divisions = append(divisions, s.divideAmong(least))
+	}
+	var byWidth []Choice
+	for _, bits := range gradient.Widths() {
+		var all []Choice
+		for i, d := range divisions {
+			all = append(all, s.exchanges(d, rates[i:], max(bits, s.MinBits))...)
+		}
+		byWidth = append(byWidth, slices.MinFunc(all, byTime))
+	}
+	shortest := slices.MinFunc(byWidth, byTime).Time()
+	if exact := byWidth[0]; exact.Time() <= shortest.Times(exactMargin)+slack {
+		return exact
+	}
+	return byWidth[slices.IndexFunc(byWidth, func(c Choice) bool { return c.Time() <= shortest.Times(widerMargin)+slack })]
+}
+
+func byTime(a, b Choice) int { return cmp.Compare(a.Time(), b.Time()) }
+
+// rateClasses returns the rates from which it may pay to use a peer, in rising order. The first includes all peers.
+func (s Step) rateClasses() []float64 {
+	classes := []float64{0}
+	peers := slices.SortedFunc(slices.Values(s.Peers), func(a, b Peer) int { return cmp.Compare(a.rate(), b.rate()) })
+	peers = slices.DeleteFunc(peers, func(p Peer) bool { return p.Busy })
+	for i, p := range peers[1:] {
+		matters := transfer(float64(s.Gradient.Bytes(gradient.Exact)), peers[i].rate()) > slack
+		if p.rate() > slowerLink*peers[i].rate() && matters {
+			classes = append(classes, p.rate())
+		}
+	}
+	return classes
+}
+
+// divideAmong leaves out the peers whose links are below a rate.
+func (s Step) divideAmong(least float64) Division {
+	var trainers []Trainer
+	for _, p := range s.Peers {
+		if p.rate() >= least && !p.Busy {
+			trainers = append(trainers, p.Trainer)
+		}
+	}
+	d := divide(s.Batch, s.Layout, trainers)
+	for i, p := range s.Peers {
+		if p.rate() < least || p.Busy {
+			d.Counts = slices.Insert(d.Counts, i, 0)
+			d.Times = slices.Insert(d.Times, i, 0)
+		}
+	}
+	return d
+}
+
+// maxSlowdown bounds the time of a shared step, in whole ones, even if one peer has trained nearly all of it.
+const maxSlowdown = 1.25
+
+// Pays reports whether a shared step saves more time than the gain would, and what it expects of that. Times are in
+// whole steps of the fastest peer. A batch with too few micro-batches for the peers is small, so the gain saves more.
+func Pays(d protocol.Division, microBatches, peers int, took float64) (pays bool, withGain float64) {
+	isSmall := d.Rows && !shard.Grain{Parts: microBatches}.Occupies(peers)
+	grain, portion := shard.Grain{Parts: d.Of, Rows: isSmall}, float64(d.Most)/float64(d.Of)
+	return took <= maxSlowdown && grain.Pays(took, portion), grain.GainTime(portion)
+}

@@ -1,0 +1,126 @@
+package stepcost
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/shard"
+)
+
+// Division gives consecutive ranges of an order of the parts to some trainers.
+type Division struct {
+	Unit   int                 // the parts that stay together; if that is 1, the trainers drop padding
+	Order  []int               // empty for that of the batch
+	Counts []int               // of parts, by trainer
+	Times  []protocol.Duration // likewise
+}
+
+// Compute returns the time of the slowest trainer.
+func (d Division) Compute() protocol.Duration { return slices.Max(d.Times) }
+
+// rowsMargin is the factor by which rows must shorten a step. Whole micro-batches are what the script was written for.
+const rowsMargin = 1.05
+
+// divide returns the division after which the last trainer finishes earliest, as far as a short search finds it.
+func divide(b Batch, layout protocol.Layout, trainers []Trainer) Division {
+	whole := divideBy(b, b.Parts/layout.MicroBatches, trainers)
+	if !layout.Splits || whole.Unit == 1 || b.Parts > protocol.MaxMicroBatches {
+		return whole
+	}
+	rows := divideBy(b, 1, trainers)
+	// Nothing else would occupy the other peers of a single micro-batch, or measure whether its rows pay.
+	if rows.Compute().Times(rowsMargin) < whole.Compute() || layout.MicroBatches == 1 {
+		return rows
+	}
+	return whole
+}
+
+func divideBy(b Batch, unit int, trainers []Trainer) Division {
+	costs := make([]protocol.Cost, len(trainers))
+	for i, t := range trainers {
+		costs[i] = t.Cost
+	}
+	d := Division{Unit: unit}
+	for i, p := range shard.Apportion(b.Parts/unit, costs) {
+		d.Counts = append(d.Counts, p.Count*unit)
+		d.Times = append(d.Times, trainers[i].time(b, trainers[i].RangeLoad(b, p.First*unit, p.Count*unit)))
+	}
+	if b.Sizes == nil {
+		return d
+	}
+	s := newSearch(b, d, trainers)
+	for s.budget > 0 && (s.improve(false) || s.improve(true)) {
+		s.budget--
+	}
+	d.Order = slices.Concat(s.portions...)
+	d.Times = s.times
+	for i, rows := range s.portions {
+		d.Counts[i] = len(rows)
+	}
+	return d
+}
+
+// search balances portions by their sizes.
+type search struct {
+	batch    Batch
+	unit     int
+	trainers []Trainer
+	portions [][]int // the rows of a unit are adjacent
+	times    []protocol.Duration
+	budget   int // of rows whose time it may still compute
+}
+
+// searchBudget keeps a search within a few milliseconds.
+const searchBudget = 50_000
+
+func newSearch(b Batch, d Division, trainers []Trainer) *search {
+	s := &search{batch: b, unit: d.Unit, trainers: trainers, budget: searchBudget}
+	rows := Rows(nil, 0, b.Parts)
+	b.sort(rows, b.Parts/trainers[0].MicroBatches, d.Unit == 1)
+	for i, count := range d.Counts {
+		s.portions = append(s.portions, rows[:count])
+		s.times = append(s.times, s.time(i, rows[:count]))
+		rows = rows[count:]
+	}
+	return s
+}
+
+func (s *search) time(trainer int, rows []int) protocol.Duration {
+	s.budget -= len(rows)
+	_, load := s.trainers[trainer].Calls(s.batch, rows, s.unit == 1)
+	return s.trainers[trainer].time(s.batch, load)
+}
+
+// improve passes a unit from one trainer to a quicker one, possibly in exchange for another, so that both finish before
+// the first did. It reports whether it has found one.
+func (s *search) improve(swaps bool) bool {
+	byTime := Rows(nil, 0, len(s.times))
+	slices.SortStableFunc(byTime, func(i, j int) int { return cmp.Compare(s.times[i], s.times[j]) })
+	for rank, from := range slices.Backward(byTime) {
+		if slices.ContainsFunc(byTime[:rank], func(to int) bool { return s.pass(from, to, swaps) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *search) pass(from, to int, swaps bool) bool {
+	a, b := s.portions[from], s.portions[to]
+	returned, last := 0, 0 // the length and the last place of what comes back
+	if swaps {
+		returned, last = s.unit, len(b)-s.unit
+	}
+	for i := len(a) - s.unit; i >= 0; i -= s.unit {
+		for j := last; j >= 0 && s.budget > 0; j -= s.unit {
+			newA := slices.Concat(a[:i], b[j:j+returned], a[i+s.unit:])
+			newB := slices.Concat(b[:j], a[i:i+s.unit], b[j+returned:])
+			if timeA, timeB := s.time(from, newA), s.time(to, newB); max(timeA, timeB) < s.times[from] {
+				s.portions[from], s.portions[to] = newA, newB
+				s.times[from], s.times[to] = timeA, timeB
+				return true
+			}
+		}
+	}
+	return false
+}

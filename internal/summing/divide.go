@@ -1,0 +1,113 @@
+package summing
+
+// This file gives out the parts of a batch.
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/internal/stepcost"
+)
+
+// untimedWork stands for the time of a batch until a trainer has measured it. It decides only the first code, and is
+// about that of a typical fine-tune.
+const untimedWork = 10 * protocol.Second
+
+// trainersOf returns the speeds of some peers, and whether any has timed a task. The others count as the slowest.
+func trainersOf(peers []*link) (trainers []stepcost.Trainer, isTimed bool) {
+	var slowest protocol.Duration
+	for _, l := range peers {
+		slowest = max(slowest, l.Cost.Work)
+	}
+	for _, l := range peers {
+		t := l.trainer()
+		t.Work = cmp.Or(t.Work, slowest, untimedWork)
+		trainers = append(trainers, t)
+	}
+	return trainers, slowest > 0
+}
+
+// nextBatch returns the batch of the next sum, and reports whether the leader knows enough to divide it.
+func (m *Machine) nextBatch(members []*link) (_ stepcost.Batch, known bool) {
+	b := stepcost.Batch{Parts: m.self.Offer.Parts()}
+	if i := slices.IndexFunc(members, m.hasBegun); i >= 0 {
+		b = m.batchOf(members[i])
+	} else if m.self.Sizes != nil {
+		return b, false
+	}
+	return b, m.self.Last != nil || !m.awaitsRates(members) || m.passed(m.round.agenda.opened.Add(patience))
+}
+
+// divide makes the first division of a round, and chooses its code.
+func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
+	first := int(m.self.Head.Step % uint64(len(takers))) // so that each script sees every index of a micro-batch
+	takers = slices.Concat(takers[first:], takers[:first])
+	step := stepcost.Step{Batch: b, Layout: m.nextLayout(members), Gradient: m.self.Offer.Shape, MinBits: m.minBits()}
+	trainers, isTimed := trainersOf(takers)
+	for i, l := range takers {
+		up, down := m.ratesOf(l)
+		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down})
+	}
+	for _, l := range filter(m.group, func(l *link) bool { return l.Phase != Absent && !slices.Contains(takers, l) }) {
+		up, down := m.ratesOf(l)
+		step.Peers = append(step.Peers, stepcost.Peer{Up: up, Down: down, Busy: true})
+	}
+	if m.self.Last == nil && m.awaitsRates(members) {
+		for i := range step.Peers {
+			step.Peers[i].Up = cmp.Or(step.Peers[i].Up, unmeasuredRate)
+		}
+	}
+	a, c := m.round.agenda, step.Choose()
+	a.unit = c.Unit
+	a.order = c.Order
+	a.bits = c.Bits
+	if isTimed {
+		a.expected = c.Compute()
+	}
+	next := 0
+	for i, l := range takers {
+		m.assign(l, Range{First: next, Count: c.Counts[i]})
+		next += c.Counts[i]
+		if c.Counts[i] > 0 && !c.Sums[i] {
+			a.exempt = append(a.exempt, l.id)
+		}
+	}
+}
+
+// repair gives a further range to some peers, so that the last one finishes as early as possible.
+func (m *Machine) repair(r Range, takers []*link, pending []Task) {
+	unit, parts := m.round.agenda.unit, float64(m.self.Offer.Parts())
+	if r.Count%unit != 0 { // an earlier leader had another
+		unit = r.Count
+	}
+	trainers, _ := trainersOf(takers)
+	costs := make([]protocol.Cost, len(takers))
+	for i, l := range takers {
+		work := trainers[i].Work
+		costs[i] = protocol.Cost{Fixed: l.Cost.Fixed, Work: work.Times(float64(r.Count) / parts)}
+		for _, t := range filter(pending, func(t Task) bool { return t.Peer == l.id }) {
+			costs[i].Fixed += work.Times(float64(t.Count) / parts)
+		}
+	}
+	for i, p := range shard.Apportion(r.Count/unit, costs) {
+		m.assign(takers[i], Range{First: r.First + p.First*unit, Count: p.Count * unit})
+	}
+}
+
+func (m *Machine) assign(l *link, r Range) {
+	if a := m.round.agenda; r.Count > 0 {
+		a.tasks = append(a.tasks, assignment{Task: Task{Peer: l.id, Range: r}, since: m.now})
+	}
+}
+
+// nextLayout returns how the leader may cut the next batch. It divides rows only once it can compare their time with
+// that of whole micro-batches.
+func (m *Machine) nextLayout(members []*link) protocol.Layout {
+	layout, _ := m.commonLayout()
+	isTimed := slices.ContainsFunc(members, func(l *link) bool { return l.Whole > 0 })
+	isForced := m.config.Forced && layout.MicroBatches < len(members)
+	layout.Splits = layout.Splits && (isTimed || isForced)
+	return layout
+}

@@ -1,0 +1,105 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/notice"
+	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/observe"
+)
+
+// usage follows the sums of shared steps, and where their time goes.
+type usage struct {
+	recent []summing.Report // of the last blocks
+	totals map[consensus.Peer]namedUsage
+
+	shared, rounded int           // blocks
+	fewestBits      gradient.Bits // of any
+	averaged        int           // blocks of whole batches that were averaged with other peers
+}
+
+type namedUsage struct {
+	summing.Usage
+	name string // a peer that has left has none any more
+}
+
+// recentBlocks is the number over which the dashboard averages.
+const recentBlocks = 8
+
+// Sharing is called for each block.
+func (r *Reporter) Sharing(last summing.Report) {
+	r.printDivision(last.Division, last.Bits)
+	u := &r.usage
+	u.count(last, len(r.lastMix.Used) > 0)
+	u.recent = append(u.recent[max(len(u.recent)-recentBlocks, 0):], last)
+	if u.totals == nil {
+		u.totals = map[consensus.Peer]namedUsage{}
+	}
+	peers := map[string]observe.Sharing{}
+	for peer, total := range last.Usage {
+		peers[string(peer)] = sharesOf(total.Since(u.recent[0].Usage[peer]))
+		u.totals[peer] = namedUsage{total, r.Members.Name(peer)}
+	}
+	r.Meter.SetSharing(peers)
+}
+
+func (u *usage) count(last summing.Report, hasAveraged bool) {
+	switch wasShared := u.bits() > 0; {
+	case last.Division.Shared():
+		u.shared++
+		u.fewestBits = min(cmp.Or(u.fewestBits, last.Bits), last.Bits)
+		if last.Bits != gradient.Exact {
+			u.rounded++
+		}
+	case last.Division.Obstacle != "" || hasAveraged && !wasShared: // the mix is that of the block before
+		u.averaged++
+	}
+}
+
+func (u *usage) bits() gradient.Bits {
+	if len(u.recent) == 0 {
+		return 0
+	}
+	return u.recent[len(u.recent)-1].Bits
+}
+
+// SumBits returns observe.Progress.SumBits.
+func (r *Reporter) SumBits() int { return int(r.usage.bits()) }
+
+func sharesOf(u summing.Usage) observe.Sharing {
+	total := max(observe.Number(u.Computing)+observe.Number(u.Waiting)+observe.Number(u.Exchanging), 1)
+	return observe.Sharing{
+		Portion: observe.Number(u.Batches) / observe.Number(u.Steps), Computing: observe.Number(u.Computing) / total,
+		Waiting: observe.Number(u.Waiting) / total, Exchanging: observe.Number(u.Exchanging) / total,
+	}
+}
+
+// printUsage prints how close the result is to one machine's, and where the time has gone.
+func (r *Reporter) printUsage() {
+	notice.Summary.Sayf(r.Say, "method", "%s", r.usage.method())
+	var lines []string
+	for _, total := range r.usage.totals {
+		lines = append(lines, fmt.Sprint(total.name, " ", sharesOf(total.Usage)))
+	}
+	slices.Sort(lines)
+	for _, line := range lines[:min(len(lines), maxListed+1)] {
+		notice.Summary.Sayf(r.Say, "time", "%s", line)
+	}
+}
+
+func (u *usage) method() string {
+	switch {
+	case u.shared == 0:
+		return "approximate: the peers averaged their models"
+	case u.averaged > 0:
+		return fmt.Sprintf("approximate: the peers shared %s, and otherwise averaged their models", counted(u.shared, "step"))
+	case u.rounded > 0:
+		return fmt.Sprintf("compressed: %d of %d sums of gradients had as few as %d bits; train.min_bits=32 makes all exact",
+			u.rounded, u.shared, u.fewestBits)
+	}
+	return "exact: the peers summed their gradients in float32"
+}

@@ -1,0 +1,51 @@
+package report
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/observe"
+)
+
+func TestTheRowsShowTheLastStepsAndTheSummaryTheWorst(t *testing.T) {
+	t.Parallel()
+	r := Reporter{Config: Config{
+		Meter: observe.NewMeter(observe.MeterConfig{}), Members: members.New("a", nil, time.Minute),
+		Say: func(string, ...any) {},
+	}}
+	total := summing.Usage{Waiting: 1000}
+	share := func(steps int, bits gradient.Bits) {
+		for range steps {
+			total.Steps++
+			total.Batches += 0.25
+			total.Computing += 5
+			total.Waiting += 2
+			total.Exchanging++
+			d := protocol.Division{Portion: protocol.Portion{Of: 4}, Peers: 4}
+			r.Sharing(summing.Report{Division: d, Bits: bits, Usage: map[protocol.Peer]summing.Usage{"b": total}})
+		}
+	}
+	expect := func(method, row string) {
+		t.Helper()
+		rows, got := []observe.PeerState{{Peer: "b"}}, ""
+		if r.Meter.AddSharing(rows); rows[0].Sharing != nil {
+			got = rows[0].Sharing.String()
+		}
+		if !strings.HasPrefix(r.usage.method(), method) || got != row {
+			t.Errorf("got %q and %q", r.usage.method(), got)
+		}
+	}
+	const row = "trained 25 % of each batch; 62 % computing, 25 % waiting, 12 % exchanging"
+	share(10, gradient.Exact)
+	expect("exact", row)
+	share(2, 8)
+	share(1, gradient.Exact)
+	expect("compressed: 2 of 13 sums of gradients had as few as 8 bits", row)
+	r.Sharing(summing.Report{Division: protocol.Division{Obstacle: "a reason"}})
+	expect("approximate: the peers shared 13 steps", "")
+}

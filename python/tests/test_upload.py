@@ -1,0 +1,107 @@
+"""Gradients travel in buckets and in any code, and begin to leave during the backward pass."""
+
+import math
+
+import pytest
+import torch
+from starling._summing import codes, gradients
+from starling._summing.upload import Upload
+from starling._summing.vector import Vector
+
+ERRORS = {32: 0, 16: 0.003, 8: 0.04, 4: 0.18}
+overlapping = pytest.mark.skipif(
+    not hasattr(torch.Tensor, "register_post_accumulate_grad_hook"), reason="needs PyTorch 2.1"
+)
+
+
+class Echo:
+    """An agent whose sum has one term."""
+
+    def __init__(self, parameters):
+        self.upload = Upload(Vector(parameters, [], 1), self)
+        self.parts = []
+
+    def tell(self, kind, blob, again=False):
+        self.parts = [] if again else [*self.parts, bytes(blob)]
+
+    def exchange(self, bits):
+        vector = self.upload.vector
+        vector.begin_figures()
+        rest = self.upload.finish()
+        data, self.parts = b"".join([*self.parts, rest]), []
+        vector.memory[: len(data)] = data
+        vector.give_sum(bits)
+
+
+@pytest.fixture(autouse=True)
+def small_buckets(monkeypatch):
+    monkeypatch.setattr(gradients, "HOST_BUCKET", 256)
+    torch.manual_seed(1)
+
+
+@pytest.mark.parametrize("bits", ERRORS)
+def test_each_gradient_keeps_its_scale_and_its_layout(bits):
+    values = [1e-12 * torch.randn(70), torch.randn(30, 20).T, torch.randn(300).bfloat16(), torch.eye(20), torch.ones(5)]
+    parameters = [torch.nn.Parameter(torch.empty_like(each)) for each in values]
+    for p, value in zip(parameters, [*values[:3], values[3].to_sparse(1)]):
+        p.grad = value.clone()
+    agent = Echo(parameters)
+    agent.upload.begin(bits, 0)
+    agent.exchange(bits)
+    assert agent.upload.is_finite
+    for p, value in zip(parameters, values[:4]):
+        assert (p.grad.to_dense() - value).norm() <= ERRORS[bits] * value.norm()
+    assert (parameters[1].grad.stride(), parameters[3].grad.is_sparse, parameters[4].grad) == ((1, 20), True, None)
+
+
+@pytest.mark.parametrize("bits", ERRORS)
+@pytest.mark.parametrize("overflow", [math.nan, math.inf, -math.inf])
+def test_an_overflow_survives_every_code(bits, overflow):
+    values = torch.randn(2 * codes.BLOCK).to(codes.type_of(bits))
+    values[200] = overflow
+    data = codes.encode(values, bits)
+    assert not codes.is_finite(data, bits)
+    assert not codes.decode(data, bits)[200].isfinite()
+
+
+@pytest.mark.parametrize(("bits", "start"), [(8, "50387f8e0077"), (4, "803e97fc0005")])
+def test_the_bytes_are_those_of_the_agent(bits, start):  # vec/levels_test.go has the same
+    values = torch.zeros(codes.BLOCK, dtype=torch.bfloat16)
+    values[[0, 1, 3, 64, 65]] = torch.tensor([3, -0.9375, 1.5, -3, -0.375]).bfloat16()
+    assert codes.encode(values, bits).numpy().tobytes().hex().startswith(start)
+
+
+def test_a_small_value_reaches_a_later_sum_but_an_overflow_does_not():
+    p, total = torch.nn.Parameter(torch.zeros(2)), 0
+    agent = Echo([p])
+    for step in range(101):
+        p.grad = torch.tensor([1 if step else math.inf, 0.02])
+        agent.upload.begin(4, step)
+        agent.exchange(4)
+        total += p.grad if step else 0
+    assert total.tolist() == pytest.approx([100, 2], abs=0.15)
+
+
+CHANGES = {
+    "none": lambda model: None,
+    "a mask": lambda model: model[3].weight.grad.data[7].zero_(),
+    "another pass": lambda model: model(torch.ones(16)).sum().backward(),
+}
+
+
+@overlapping
+@pytest.mark.parametrize("change", CHANGES)
+def test_gradients_leave_early_unless_the_script_changes_them(change):
+    model = torch.nn.Sequential(*(torch.nn.Linear(16, 16) for _ in range(4)))
+    agent = Echo(list(model.parameters()))
+    early = []
+    model[0].weight.register_hook(lambda _: early.append(bool(agent.parts)))
+    for _ in range(2):
+        agent.upload.begin(32, 0)
+        agent.upload.overlap()
+        model(torch.randn(16)).sum().backward()
+        CHANGES[change](model)
+        want = [p.grad.clone() for p in model.parameters()]
+        agent.exchange(32)
+        assert all(map(torch.equal, want, (p.grad for p in model.parameters())))
+    assert (early[0], early[-1]) == (True, change == "none")
