@@ -39,11 +39,11 @@ def lora() -> Task:
 JOBS = {**WORKLOADS, "lora": lora}
 
 
-def rounded(values: Any, bits: int, coder: codes.Feedback) -> Any:
-    return codes.decode(coder.encode(values.to(codes.type_of(bits)), bits), bits).float()
+def rounded(values: Any, bits: int) -> Any:
+    return codes.decode(codes.encode(values.to(codes.type_of(bits)), bits), bits).float()
 
 
-def set_gradients(task: Task, batch: Any, bits: int, trainers: codes.Feedback, agents: codes.Feedback) -> None:
+def set_gradients(task: Task, batch: Any, bits: int) -> None:
     trained = [p for p in task.model.parameters() if p.requires_grad]
     terms = []
     for rows in batch.chunk(PEERS):
@@ -52,7 +52,7 @@ def set_gradients(task: Task, batch: Any, bits: int, trainers: codes.Feedback, a
         used = [p for p in trained if p.grad is not None]
         blocks = [torch.nn.functional.pad(p.grad.flatten(), (0, -p.numel() % codes.BLOCK)) for p in used]
         terms.append(torch.cat(blocks))
-    total = rounded(rounded(torch.cat(terms), bits, trainers).view(len(terms), -1).sum(0), bits, agents)
+    total = rounded(rounded(torch.cat(terms), bits).view(len(terms), -1).sum(0), bits)
     for p, values in zip(used, total.split([len(each) for each in blocks])):
         p.grad.copy_(values[: p.numel()].view(p.shape))
 
@@ -62,10 +62,9 @@ def score(name: str, seed: int, bits: int) -> float:
     task = JOBS[name]()
     torch.manual_seed(seed)
     schedulers = [task.schedule(optimizer, task.steps) for optimizer in task.optimizers]
-    coders = codes.Feedback(), codes.Feedback()
     epochs = (torch.randperm(task.rows).unfold(0, task.batch, task.batch) for _ in itertools.count())
     for batch in itertools.islice(itertools.chain.from_iterable(epochs), task.steps):
-        set_gradients(task, batch, bits, *coders)
+        set_gradients(task, batch, bits)
         if task.clip:
             clip_grad_norm_(task.model.parameters(), task.clip)
         for each in task.optimizers + schedulers:
@@ -82,7 +81,7 @@ def main() -> None:
         "python3 -m benchmarks.codes", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--jobs", nargs="+", choices=JOBS, default=list(JOBS))
-    parser.add_argument("--bits", nargs="+", type=int, choices=(16, 8, 4), default=[16, 8, 4])
+    parser.add_argument("--bits", nargs="+", type=int, choices=(16, 8), default=[16, 8])
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")
     options = parser.parse_args()
     torch.set_num_threads(1)

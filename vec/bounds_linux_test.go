@@ -142,15 +142,13 @@ func TestProductStaysWithinItsMatrices(t *testing.T) {
 }
 
 func TestLevelsStayWithinTheirVectors(t *testing.T) {
-	for _, bits := range []int{8, 4} {
-		for _, f := range []fence{{t, false}, {t, true}} {
-			x, frame := fenced[float32](f, 3*LevelBlock), f.bytes(3*LevelBytes(bits))
-			if faults(func() { AppendLevels(frame[:0], x, bits) }) {
-				t.Errorf("AppendLevels with %d bits leaves its vectors (fence after them: %t)", bits, f.after)
-			}
-			if faults(func() { AddLevels(x, frame, bits) }) {
-				t.Errorf("AddLevels with %d bits leaves its vectors (fence after them: %t)", bits, f.after)
-			}
+	for _, f := range []fence{{t, false}, {t, true}} {
+		x, frame := fenced[float32](f, 3*LevelBlock), f.bytes(3*LevelBytes)
+		if faults(func() { AppendLevels(frame[:0], x) }) {
+			t.Errorf("AppendLevels leaves its vectors (fence after them: %t)", f.after)
+		}
+		if faults(func() { AddLevels(x, frame) }) {
+			t.Errorf("AddLevels leaves its vectors (fence after them: %t)", f.after)
 		}
 	}
 }

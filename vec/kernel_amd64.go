@@ -58,16 +58,10 @@ func encodeInt8AVX2(levels []byte, x, base []float32, scale float32)
 func decodeInt8AVX2(x, base []float32, levels []byte, scale float32, stream bool) (peak uint32)
 
 //go:noescape
-func encodeLevels8AVX2(levels []byte, x *[LevelBlock]float32, floor uint32)
+func encodeLevelsAVX2(levels []byte, x *[LevelBlock]float32, floor uint32)
 
 //go:noescape
-func addLevels8AVX2(x *[LevelBlock]float32, levels []byte, base uint32)
-
-//go:noescape
-func encodeLevels4AVX2(levels []byte, x *[LevelBlock]float32, floor uint32)
-
-//go:noescape
-func addLevels4AVX2(x *[LevelBlock]float32, levels []byte, base uint32)
+func addLevelsAVX2(x *[LevelBlock]float32, levels []byte, base uint32)
 
 func storeFence()
 

@@ -1363,18 +1363,15 @@ done:
 	VZEROUPPER
 	RET
 
-// func encodeLevels8AVX2(levels []byte, x *[128]float32, floor uint32)
+// func encodeLevelsAVX2(levels []byte, x *[128]float32, floor uint32)
 // Requires: AVX, AVX2, MMX+
-TEXT ·encodeLevels8AVX2(SB), NOSPLIT, $0-36
+TEXT ·encodeLevelsAVX2(SB), NOSPLIT, $0-36
 	MOVQ         levels_len+8(FP), CX
 	XORQ         AX, AX
 	MOVQ         levels_base+0(FP), DX
 	MOVQ         x+24(FP), BX
 	VBROADCASTSS floor+32(FP), Y0
 	VBROADCASTSS absMask<>+0(SB), Y1
-	MOVL         $0x0000000f, SI
-	VMOVD        SI, X2
-	VBROADCASTSS X2, Y2
 	VPXOR        Y2, Y2, Y2
 	VMOVUPS      int8Order<>+0(SB), Y3
 
@@ -1415,97 +1412,9 @@ turn:
 	VZEROUPPER
 	RET
 
-// func encodeLevels4AVX2(levels []byte, x *[128]float32, floor uint32)
+// func addLevelsAVX2(x *[128]float32, levels []byte, base uint32)
 // Requires: AVX, AVX2, MMX+
-TEXT ·encodeLevels4AVX2(SB), NOSPLIT, $0-36
-	MOVQ         levels_len+8(FP), CX
-	XORQ         AX, AX
-	MOVQ         levels_base+0(FP), DX
-	MOVQ         x+24(FP), BX
-	VBROADCASTSS floor+32(FP), Y0
-	VBROADCASTSS absMask<>+0(SB), Y1
-	MOVL         $0x0000000f, SI
-	VMOVD        SI, X2
-	VBROADCASTSS X2, Y2
-	VPXOR        Y3, Y3, Y3
-	VMOVUPS      int8Order<>+0(SB), Y4
-
-turn:
-	VMOVUPS    (BX)(AX*4), Y5
-	VANDPS     Y1, Y5, Y6
-	VPSUBD     Y0, Y6, Y6
-	VPSRAD     $0x16, Y6, Y6
-	VPMAXSD    Y3, Y6, Y6
-	VPSIGND    Y5, Y6, Y6
-	VANDPS     Y2, Y6, Y5
-	VMOVUPS    256(BX)(AX*4), Y6
-	VANDPS     Y1, Y6, Y7
-	VPSUBD     Y0, Y7, Y7
-	VPSRAD     $0x16, Y7, Y7
-	VPMAXSD    Y3, Y7, Y7
-	VPSIGND    Y6, Y7, Y7
-	VPSLLD     $0x04, Y7, Y6
-	VORPS      Y5, Y6, Y5
-	VMOVUPS    32(BX)(AX*4), Y6
-	VANDPS     Y1, Y6, Y7
-	VPSUBD     Y0, Y7, Y7
-	VPSRAD     $0x16, Y7, Y7
-	VPMAXSD    Y3, Y7, Y7
-	VPSIGND    Y6, Y7, Y7
-	VANDPS     Y2, Y7, Y6
-	VMOVUPS    288(BX)(AX*4), Y7
-	VANDPS     Y1, Y7, Y8
-	VPSUBD     Y0, Y8, Y8
-	VPSRAD     $0x16, Y8, Y8
-	VPMAXSD    Y3, Y8, Y8
-	VPSIGND    Y7, Y8, Y8
-	VPSLLD     $0x04, Y8, Y7
-	VORPS      Y6, Y7, Y6
-	VPACKSSDW  Y6, Y5, Y5
-	VMOVUPS    64(BX)(AX*4), Y6
-	VANDPS     Y1, Y6, Y7
-	VPSUBD     Y0, Y7, Y7
-	VPSRAD     $0x16, Y7, Y7
-	VPMAXSD    Y3, Y7, Y7
-	VPSIGND    Y6, Y7, Y7
-	VANDPS     Y2, Y7, Y6
-	VMOVUPS    320(BX)(AX*4), Y7
-	VANDPS     Y1, Y7, Y8
-	VPSUBD     Y0, Y8, Y8
-	VPSRAD     $0x16, Y8, Y8
-	VPMAXSD    Y3, Y8, Y8
-	VPSIGND    Y7, Y8, Y8
-	VPSLLD     $0x04, Y8, Y7
-	VORPS      Y6, Y7, Y6
-	VMOVUPS    96(BX)(AX*4), Y7
-	VANDPS     Y1, Y7, Y8
-	VPSUBD     Y0, Y8, Y8
-	VPSRAD     $0x16, Y8, Y8
-	VPMAXSD    Y3, Y8, Y8
-	VPSIGND    Y7, Y8, Y8
-	VANDPS     Y2, Y8, Y7
-	VMOVUPS    352(BX)(AX*4), Y8
-	VANDPS     Y1, Y8, Y9
-	VPSUBD     Y0, Y9, Y9
-	VPSRAD     $0x16, Y9, Y9
-	VPMAXSD    Y3, Y9, Y9
-	VPSIGND    Y8, Y9, Y9
-	VPSLLD     $0x04, Y9, Y8
-	VORPS      Y7, Y8, Y7
-	VPACKSSDW  Y7, Y6, Y6
-	VPACKSSWB  Y6, Y5, Y5
-	VPERMD     Y5, Y4, Y5
-	PREFETCHT0 2048(DX)(AX*1)
-	VMOVUPS    Y5, (DX)(AX*1)
-	ADDQ       $0x20, AX
-	CMPQ       AX, CX
-	JLT        turn
-	VZEROUPPER
-	RET
-
-// func addLevels8AVX2(x *[128]float32, levels []byte, base uint32)
-// Requires: AVX, AVX2, MMX+
-TEXT ·addLevels8AVX2(SB), NOSPLIT, $0-36
+TEXT ·addLevelsAVX2(SB), NOSPLIT, $0-36
 	MOVQ         levels_len+16(FP), CX
 	XORQ         AX, AX
 	MOVQ         levels_base+8(FP), DX
@@ -1556,115 +1465,6 @@ turn:
 	VMOVUPS    96(BX)(AX*4), Y3
 	VADDPS     Y2, Y3, Y2
 	VMOVUPS    Y2, 96(BX)(AX*4)
-	ADDQ       $0x20, AX
-	CMPQ       AX, CX
-	JLT        turn
-	VZEROUPPER
-	RET
-
-// func addLevels4AVX2(x *[128]float32, levels []byte, base uint32)
-// Requires: AVX, AVX2, MMX+
-TEXT ·addLevels4AVX2(SB), NOSPLIT, $0-36
-	MOVQ         levels_len+16(FP), CX
-	XORQ         AX, AX
-	MOVQ         levels_base+8(FP), DX
-	MOVQ         x+0(FP), BX
-	VBROADCASTSS base+32(FP), Y0
-	VBROADCASTSS absMask<>+0(SB), Y1
-
-turn:
-	VPMOVSXBD  (DX)(AX*1), Y2
-	VPSLLD     $0x1c, Y2, Y3
-	VPSRAD     $0x1c, Y3, Y3
-	VPABSD     Y3, Y4
-	VPSLLD     $0x16, Y4, Y5
-	VPADDD     Y0, Y5, Y5
-	VPSIGND    Y4, Y5, Y5
-	VANDNPS    Y3, Y1, Y3
-	VORPS      Y5, Y3, Y3
-	VMOVUPS    (BX)(AX*4), Y4
-	VADDPS     Y3, Y4, Y3
-	PREFETCHT0 2048(BX)(AX*4)
-	VMOVUPS    Y3, (BX)(AX*4)
-	VPSRAD     $0x04, Y2, Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x16, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    256(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	PREFETCHT0 2304(BX)(AX*4)
-	VMOVUPS    Y2, 256(BX)(AX*4)
-	VPMOVSXBD  8(DX)(AX*1), Y2
-	VPSLLD     $0x1c, Y2, Y3
-	VPSRAD     $0x1c, Y3, Y3
-	VPABSD     Y3, Y4
-	VPSLLD     $0x16, Y4, Y5
-	VPADDD     Y0, Y5, Y5
-	VPSIGND    Y4, Y5, Y5
-	VANDNPS    Y3, Y1, Y3
-	VORPS      Y5, Y3, Y3
-	VMOVUPS    32(BX)(AX*4), Y4
-	VADDPS     Y3, Y4, Y3
-	VMOVUPS    Y3, 32(BX)(AX*4)
-	VPSRAD     $0x04, Y2, Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x16, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    288(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	VMOVUPS    Y2, 288(BX)(AX*4)
-	VPMOVSXBD  16(DX)(AX*1), Y2
-	VPSLLD     $0x1c, Y2, Y3
-	VPSRAD     $0x1c, Y3, Y3
-	VPABSD     Y3, Y4
-	VPSLLD     $0x16, Y4, Y5
-	VPADDD     Y0, Y5, Y5
-	VPSIGND    Y4, Y5, Y5
-	VANDNPS    Y3, Y1, Y3
-	VORPS      Y5, Y3, Y3
-	VMOVUPS    64(BX)(AX*4), Y4
-	VADDPS     Y3, Y4, Y3
-	PREFETCHT0 2112(BX)(AX*4)
-	VMOVUPS    Y3, 64(BX)(AX*4)
-	VPSRAD     $0x04, Y2, Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x16, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    320(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	PREFETCHT0 2368(BX)(AX*4)
-	VMOVUPS    Y2, 320(BX)(AX*4)
-	VPMOVSXBD  24(DX)(AX*1), Y2
-	VPSLLD     $0x1c, Y2, Y3
-	VPSRAD     $0x1c, Y3, Y3
-	VPABSD     Y3, Y4
-	VPSLLD     $0x16, Y4, Y5
-	VPADDD     Y0, Y5, Y5
-	VPSIGND    Y4, Y5, Y5
-	VANDNPS    Y3, Y1, Y3
-	VORPS      Y5, Y3, Y3
-	VMOVUPS    96(BX)(AX*4), Y4
-	VADDPS     Y3, Y4, Y3
-	VMOVUPS    Y3, 96(BX)(AX*4)
-	VPSRAD     $0x04, Y2, Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x16, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    352(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	VMOVUPS    Y2, 352(BX)(AX*4)
 	ADDQ       $0x20, AX
 	CMPQ       AX, CX
 	JLT        turn

@@ -27,10 +27,8 @@ func decodeBF16AVX2([]float32, []byte, bool) uint32                     { panic(
 func spreadAVX2(_, _ []float32) uint32                                  { panic(noAVX2) }
 func encodeInt8AVX2(_ []byte, _, _ []float32, _ float32)                { panic(noAVX2) }
 func decodeInt8AVX2(_, _ []float32, _ []byte, _ float32, _ bool) uint32 { panic(noAVX2) }
-func encodeLevels8AVX2([]byte, *[LevelBlock]float32, uint32)            { panic(noAVX2) }
-func addLevels8AVX2(*[LevelBlock]float32, []byte, uint32)               { panic(noAVX2) }
-func encodeLevels4AVX2([]byte, *[LevelBlock]float32, uint32)            { panic(noAVX2) }
-func addLevels4AVX2(*[LevelBlock]float32, []byte, uint32)               { panic(noAVX2) }
+func encodeLevelsAVX2([]byte, *[LevelBlock]float32, uint32)             { panic(noAVX2) }
+func addLevelsAVX2(*[LevelBlock]float32, []byte, uint32)                { panic(noAVX2) }
 func storeFence()                                                       { panic(noAVX2) }
 func markRowsAVX2([]uint64, Matrix)                                     { panic(noAVX2) }
 func markColumnsAVX2([]uint64, Matrix)                                  { panic(noAVX2) }

@@ -2,7 +2,6 @@ package vec
 
 import (
 	"encoding/hex"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -11,14 +10,14 @@ import (
 
 func TestLevelsMatchPortable(t *testing.T) {
 	matchPortable(t, 300, func(r *rand.Rand) any {
-		n, bits := LevelBlock*r.IntN(4), 4<<r.IntN(2)
-		frame, sum := AppendLevels(nil, edgeVector(r, n, r.IntN(2) == 0), bits), edgeVector(r, n, true)
-		AddLevels(sum, frame, bits)
+		n := LevelBlock * r.IntN(4)
+		frame, sum := AppendLevels(nil, edgeVector(r, n, r.IntN(2) == 0)), edgeVector(r, n, true)
+		AddLevels(sum, frame)
 		noise, hostile := make([]byte, len(frame)), make([]float32, n)
 		for i := range noise {
 			noise[i] = byte(r.Uint32())
 		}
-		AddLevels(hostile, noise, bits)
+		AddLevels(hostile, noise)
 		return []any{frame, bitsOf(sum[:cap(sum)]), bitsOf(hostile)}
 	})
 }
@@ -29,69 +28,58 @@ func TestLevelsKeepTheLengthAndSmallValues(t *testing.T) {
 	for i := range x {
 		x[i] = float32(r.NormFloat64())
 	}
-	for bits, want := range map[int]struct{ error, span float64 }{8: {0.03, 5e4}, 4: {0.15, 8}} {
-		x[0], x[1], x[2] = -8, float32(8/want.span), 0
-		got := Clone(zeros)
-		AddLevels(got, AppendLevels(nil, x, bits), bits)
-		length := Distance(x, zeros)
-		if off, grown := Distance(got, x)/length, Distance(got, zeros)/length; off > want.error || math.Abs(grown-1) > 0.04 {
-			t.Errorf("%d bits: an error of %v, and %v times the length", bits, off, grown)
-		}
-		if got[0] != x[0] || math.Abs(float64(got[1]/x[1])-1) > 2*want.error || got[2] != 0 {
-			t.Errorf("%d bits: %v became %v", bits, x[:3], got[:3])
-		}
+	x[0], x[1], x[2] = -8, 8/5e4, 0
+	got := Clone(zeros)
+	AddLevels(got, AppendLevels(nil, x))
+	length := Distance(x, zeros)
+	if off, grown := Distance(got, x)/length, Distance(got, zeros)/length; off > 0.03 || math.Abs(grown-1) > 0.005 {
+		t.Errorf("an error of %v, and %v times the length", off, grown)
+	}
+	if got[0] != x[0] || math.Abs(float64(got[1]/x[1])-1) > 0.06 || got[2] != 0 {
+		t.Errorf("%v became %v", x[:3], got[:3])
 	}
 }
 
 func BenchmarkLevels(b *testing.B) {
 	x := make([]float32, 1<<16)
-	for _, bits := range []int{8, 4} {
-		frame := AppendLevels(nil, x, bits)
-		b.Run(fmt.Sprint(bits), func(b *testing.B) {
-			b.SetBytes(int64(4 * len(x)))
-			for b.Loop() {
-				AddLevels(x, AppendLevels(frame[:0], x, bits), bits)
-			}
-		})
+	frame := AppendLevels(nil, x)
+	b.SetBytes(int64(4 * len(x)))
+	for b.Loop() {
+		AddLevels(x, AppendLevels(frame[:0], x))
 	}
 }
 
 // python/tests/test_upload.py has the same bytes.
 func TestLevelsAreThoseOfTheTrainer(t *testing.T) {
-	x := [LevelBlock]float32{0: 3, 1: -0.9375, 3: 1.5, 64: -3, 65: -0.375}
-	for bits, want := range map[int]string{8: "50387f8e0077", 4: "803e97fc0005"} {
-		if got := hex.EncodeToString(AppendLevels(nil, x[:], bits)[:6]); got != want {
-			t.Errorf("%d bits begin with %s", bits, got)
-		}
+	x := [LevelBlock]float32{0: 3, 1: -0.9375, 3: 1.5}
+	if got := hex.EncodeToString(AppendLevels(nil, x[:])[:6]); got != "50387f8e0077" {
+		t.Errorf("they begin with %s", got)
 	}
 }
 
-func throughLevels(x []float32, bits int) []float32 {
+func throughLevels(x []float32) []float32 {
 	decoded := make([]float32, len(x))
-	AddLevels(decoded, AppendLevels(nil, x, bits), bits)
+	AddLevels(decoded, AppendLevels(nil, x))
 	return decoded
 }
 
-// eachBlock checks blocks of values that span many orders of magnitude, in both widths.
-func eachBlock(t *testing.T, holds func(x, decoded []float32, bits int) bool) {
+// eachBlock checks blocks of values that span many orders of magnitude.
+func eachBlock(t *testing.T, holds func(x, decoded []float32) bool) {
 	t.Helper()
 	for seed := range uint64(200) {
 		r, x := rand.New(rand.NewPCG(seed, 0)), make([]float32, LevelBlock)
 		for i := range x {
 			x[i] = float32(math.Ldexp(r.NormFloat64(), int(seed)/2-60+r.IntN(20)))
 		}
-		if bits := 4 << (seed % 2); !holds(x, throughLevels(x, bits), bits) {
-			t.Fatalf("seed %d: %v became %v", seed, x, throughLevels(x, bits))
+		if !holds(x, throughLevels(x)) {
+			t.Fatalf("seed %d: %v became %v", seed, x, throughLevels(x))
 		}
 	}
 }
 
 func TestLevelsBoundTheErrorOfEachValue(t *testing.T) {
-	eachBlock(t, func(x, decoded []float32, bits int) bool {
-		tolerance, span := 0.07, 5e4
-		if bits == 4 {
-			tolerance, span = 0.23, 9
-		}
+	eachBlock(t, func(x, decoded []float32) bool {
+		const tolerance, span = 0.07, 5e4
 		for i, v := range x {
 			isTiny := math.Abs(float64(v))*span < float64(Peak(x))
 			if (!isTiny || decoded[i] != 0) && math.Abs(float64(decoded[i]/v)-1) > tolerance {
@@ -104,23 +92,23 @@ func TestLevelsBoundTheErrorOfEachValue(t *testing.T) {
 
 // A slice that only one peer's gradient has touched is rounded once.
 func TestLevelsAreNotRoundedAgain(t *testing.T) {
-	eachBlock(t, func(_, decoded []float32, bits int) bool {
-		return slices.Equal(throughLevels(decoded, bits), decoded)
+	eachBlock(t, func(_, decoded []float32) bool {
+		return slices.Equal(throughLevels(decoded), decoded)
 	})
 }
 
 func TestLevelsIgnoreTheSignAndTheLossScale(t *testing.T) {
-	eachBlock(t, func(x, decoded []float32, bits int) bool {
-		return slices.Equal(throughLevels(Scaled(-65536, x), bits), Scaled(-65536, decoded))
+	eachBlock(t, func(x, decoded []float32) bool {
+		return slices.Equal(throughLevels(Scaled(-65536, x)), Scaled(-65536, decoded))
 	})
 }
 
 func TestLevelsKeepAnOverflowInItsBlock(t *testing.T) {
-	eachBlock(t, func(x, decoded []float32, bits int) bool {
+	eachBlock(t, func(x, decoded []float32) bool {
 		for i, overflow := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 			both := slices.Concat(x, x)
 			both[50*i] = float32(overflow)
-			if got := throughLevels(both, bits); Finite(got[:LevelBlock]) || !slices.Equal(got[LevelBlock:], decoded) {
+			if got := throughLevels(both); Finite(got[:LevelBlock]) || !slices.Equal(got[LevelBlock:], decoded) {
 				return false
 			}
 		}
@@ -130,11 +118,9 @@ func TestLevelsKeepAnOverflowInItsBlock(t *testing.T) {
 
 func TestLevelsOfExtremeBlocks(t *testing.T) {
 	for value, want := range map[float32]float32{0: 0, math.SmallestNonzeroFloat32: 0, math.MaxFloat32: 0x1.fep127} {
-		for _, bits := range []int{8, 4} {
-			got := throughLevels(slices.Repeat([]float32{value}, LevelBlock), bits)
-			if slices.Min(got) != want || slices.Max(got) != want {
-				t.Errorf("with %d bits, %v became %v", bits, value, got)
-			}
+		got := throughLevels(slices.Repeat([]float32{value}, LevelBlock))
+		if slices.Min(got) != want || slices.Max(got) != want {
+			t.Errorf("%v became %v", value, got)
 		}
 	}
 }
@@ -147,11 +133,11 @@ func TestWidenBF16KeepsWhatIsNotFinite(t *testing.T) {
 	}
 }
 
-func TestLevelsRefuseAFrameOfAnotherWidth(t *testing.T) {
+func TestLevelsRefuseAFrameOfAnotherLength(t *testing.T) {
 	defer func() {
 		if recover() == nil {
 			t.Error("AddLevels has accepted it")
 		}
 	}()
-	AddLevels(make([]float32, LevelBlock), make([]byte, LevelBytes(8)), 4)
+	AddLevels(make([]float32, LevelBlock), make([]byte, 2*LevelBytes))
 }

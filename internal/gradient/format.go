@@ -16,11 +16,13 @@ type Bits int
 // Exact is the width that loses nothing.
 const Exact Bits = 32
 
+const levels Bits = 8
+
 // Block is the number of values that are coded together.
 const Block = vec.LevelBlock
 
 // Widths returns all valid widths, from the widest.
-func Widths() []Bits { return []Bits{Exact, 16, 8, 4} }
+func Widths() []Bits { return []Bits{Exact, 16, levels} }
 
 // AtLeast returns the narrowest width that has some bits, or Exact.
 func AtLeast(bits int) Bits {
@@ -34,9 +36,6 @@ func AtLeast(bits int) Bits {
 
 // Valid reports whether there is such a code.
 func (b Bits) Valid() bool { return slices.Contains(Widths(), b) }
-
-// NeedsFeedback reports whether training suffers unless what the code leaves out is added to the next gradient.
-func (b Bits) NeedsFeedback() bool { return b < 8 }
 
 // Shape describes a vector.
 type Shape struct {
@@ -59,8 +58,8 @@ func (s Shape) Slice(first, count int) Shape {
 func (s Shape) Bytes(bits Bits) int { return s.codedBytes(bits) + 4*(s.Size-s.Coded) }
 
 func (s Shape) codedBytes(bits Bits) int {
-	if bits < 16 {
-		return s.Coded / Block * vec.LevelBytes(int(bits))
+	if bits == levels {
+		return s.Coded / Block * vec.LevelBytes
 	}
 	return s.Coded * (int(bits) / 8)
 }
@@ -77,30 +76,12 @@ type Adder struct{ sum, term []float32 }
 // Add returns the sum of some vectors in a code. A value that is not finite leaves one in the sum.
 func (a *Adder) Add(s Shape, terms []Vector, bits Bits) Vector {
 	a.decode(s, terms)
-	return a.encode(s, bits)
-}
-
-// AddWithRemainder is Add for a code that NeedsFeedback. It also returns what the sum lacks, unless that is not finite.
-func (a *Adder) AddWithRemainder(s Shape, terms []Vector, bits Bits) (sum, remainder Vector) {
-	sum = a.Add(s, terms, bits)
-	rounded := a.room(s.Coded)
-	clear(rounded)
-	vec.AddLevels(rounded, sum.Data[:s.codedBytes(bits)], int(bits))
-	vec.Axpy(a.sum[:s.Coded], -1, rounded)
-	clear(a.sum[s.Coded:])
-	if vec.Finite(a.sum) {
-		remainder = a.encode(s, 8)
-	}
-	return sum, remainder
-}
-
-func (a *Adder) encode(s Shape, bits Bits) Vector {
 	coded, data := a.sum[:s.Coded], make([]byte, 0, s.Bytes(bits))
 	switch {
 	case bits == Exact:
 		data = append(data, floats.Bytes(coded)...)
-	case bits < 16:
-		data = vec.AppendLevels(data, coded, int(bits))
+	case bits == levels:
+		data = vec.AppendLevels(data, coded)
 	case vec.Finite(coded):
 		data = vec.AppendBF16(data, coded)
 	default:
@@ -124,8 +105,8 @@ func (a *Adder) decode(s Shape, terms []Vector) {
 		switch {
 		case t.Bits == Exact:
 			a.addExact(coded, t.Data[:end])
-		case t.Bits < 16:
-			vec.AddLevels(coded, t.Data[:end], int(t.Bits))
+		case t.Bits == levels:
+			vec.AddLevels(coded, t.Data[:end])
 		default:
 			vec.Axpy(coded, 1, vec.WidenBF16(a.room(s.Coded), t.Data[:end]))
 		}

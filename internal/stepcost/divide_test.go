@@ -77,7 +77,7 @@ func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 }
 
 func TestASlowerLinkGetsFewerBits(t *testing.T) {
-	for mbit, want := range map[float64]gradient.Bits{2000: 32, 500: 8, 100: 4} {
+	for mbit, want := range map[float64]gradient.Bits{2000: 32, 800: 16, 100: 8} {
 		s := randomStep(1, 4, 2, 4, 0.1)
 		s.Gradient = gradient.Shape{Size: 5 << 20, Coded: 5 << 20}
 		for i := range s.Peers {

@@ -10,7 +10,7 @@ import (
 const (
 	// These give Choice.Copies in seconds. They are about half of the processor time that benchmarks.typical reports,
 	// because the rest overlaps with the backward pass or with the transfer.
-	valueCost, feedbackCost, byteCost = 4e-9, 2e-9, 4e-9
+	valueCost, byteCost = 4e-9, 4e-9
 	// forever bounds the seconds of a transfer.
 	forever = 1e6
 )
@@ -19,8 +19,7 @@ const (
 // the rates, or to those that have sent their gradients before the last trainer finishes.
 func (s Step) exchanges(d Division, rates []float64, bits gradient.Bits) (all []Choice) {
 	bytes, last := float64(s.Gradient.Bytes(bits)), d.Compute()
-	perValue := valueCost + float64(feedbackCost*oneIf(bits.NeedsFeedback()))
-	copies := protocol.Second.Times(float64(perValue*float64(s.Gradient.Size)) + float64(byteCost*bytes))
+	copies := protocol.Second.Times(float64(valueCost*float64(s.Gradient.Size)) + float64(byteCost*bytes))
 	isEarly := func(i int) bool { return d.Times[i]+transfer(bytes, s.Peers[i].Up)+slack < last }
 	add := func(sums func(i int) bool) {
 		c := Choice{Division: d, Bits: bits, Copies: copies}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
@@ -54,7 +53,7 @@ func TestTheCodeFollowsTheLink(t *testing.T) {
 	for _, c := range []struct {
 		rate                 float64
 		minBits, first, last gradient.Bits
-	}{{1e8, 0, 32, 32}, {1e7, 0, 32, 16}, {5e6, 0, 32, 8}, {1e5, 0, 4, 4}, {1e5, 16, 16, 16}} {
+	}{{1e8, 0, 32, 32}, {5e6, 0, 32, 16}, {1e5, 0, 8, 8}, {1e5, 16, 16, 16}} {
 		n := newNetwork(t, 1, 2, true)
 		n.setLinks(1<<18, c.rate)
 		n.peers[1].self.MinBits = c.minBits
@@ -95,25 +94,5 @@ func TestUsageShowsWhoWaits(t *testing.T) {
 	}
 	if math.Abs(batches-testSteps) > 1e-9 || waiting < 0.23 || waiting > 0.3 {
 		t.Errorf("%v batches, and %v of the time waiting", batches, waiting)
-	}
-}
-
-func TestASmallValueReachesALaterSumButAnOverflowDoesNot(t *testing.T) {
-	m := New(Config{Self: "a"})
-	m.self.Offer.Shape = shapeOf(gradient.Block)
-	x, sums := make([]float32, m.self.Offer.Size), []gradient.Vector{}
-	terms := []gradient.Vector{{Bits: gradient.Exact, Data: floats.Bytes(x)}}
-	x[0], x[1], x[gradient.Block] = float32(math.Inf(1)), 0.02, 3
-	for range 101 {
-		sum := m.addChunk(0, terms, 4)
-		if !slices.Equal(sum.Data, m.addChunk(0, terms, 4).Data) {
-			t.Fatal("a repeated sum has other bytes")
-		}
-		sums, x[0] = append(sums, sum), 1
-		m.feedback.endRound(0)
-	}
-	copy(floats.Bytes(x), m.adder.Add(m.self.Offer.Shape, sums[1:], gradient.Exact).Data)
-	if x[0] != 100 || x[1] < 1.8 || x[1] > 2.1 || x[gradient.Block] != 300 {
-		t.Errorf("the sums add up to %v", x)
 	}
 }

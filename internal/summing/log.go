@@ -65,7 +65,6 @@ func (m *Machine) restartLog(h Head) {
 func (m *Machine) append(r record) {
 	m.log.records = append(m.log.records, r)
 	m.self.Last = r.Entry
-	m.feedback.endRound(r.Parent.Step)
 	m.moveHead(r.head())
 }
 

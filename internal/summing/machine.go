@@ -48,13 +48,12 @@ type Machine struct {
 	copy     copying
 	verdict  verdict
 	adder    gradient.Adder
-	feedback feedback
 	division protocol.Division // of the last step
 }
 
 // New returns the machine of a peer without links.
 func New(c Config) *Machine {
-	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never, feedback: newFeedback()}
+	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never}
 	m.self.MinBits = c.MinBits
 	m.regroup()
 	return m

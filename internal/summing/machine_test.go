@@ -123,8 +123,8 @@ func FuzzMessages(f *testing.F) {
 	begin := Begin{Offer: offer, Probe: &Probe{Weights: []float32{1}}, Origin: 1}
 	head, own, other := Head{Chain: hash(1, 0, 0)}, newLink("a").id, newLink("b").id
 	terms := []Task{{own, Range{0, 1}}, {other, Range{1, 1}}}
-	plan := Plan{Unit: 1, Tasks: terms, Terms: terms, Members: []ID{other, own}, Editions: []uint64{0, 0}, Bits: 4}
-	values := gradient.Vector{Bits: 4, Data: make([]byte, 8)}
+	plan := Plan{Unit: 1, Tasks: terms, Terms: terms, Members: []ID{other, own}, Editions: []uint64{0, 0}, Bits: 8}
+	values := gradient.Vector{Bits: 8, Data: make([]byte, 8)}
 	entry := &Entry{Parent: head, Plan: plan}
 	idle := Status{Links: &[]ID{own}, Head: head, At: head, Offer: offer, Phase: Waiting}
 	idle.Results = &[]Result{{Range: Range{1, 1}}}

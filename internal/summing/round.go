@@ -143,7 +143,7 @@ func (m *Machine) add(p *Plan, index int) (_ gradient.Vector, isComplete bool) {
 			return gradient.Vector{}, false
 		}
 	}
-	return m.addChunk(index, terms, p.Bits), true
+	return m.adder.Add(m.chunks().shape(index), terms, p.Bits), true
 }
 
 // collect returns the sum of a plan once all its chunks have arrived, and otherwise nil.

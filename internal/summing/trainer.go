@@ -110,7 +110,6 @@ func (m *Machine) forgetState() {
 }
 
 func (m *Machine) dropChunks() {
-	m.feedback = newFeedback()
 	clear(m.self.inbox)
 	for _, l := range m.links {
 		l.queue = nil

@@ -8,7 +8,7 @@ from starling._summing import codes, gradients
 from starling._summing.upload import Upload
 from starling._summing.vector import Vector
 
-ERRORS = {32: 0, 16: 0.003, 8: 0.04, 4: 0.18}
+ERRORS = {32: 0, 16: 0.003, 8: 0.04}
 overlapping = pytest.mark.skipif(
     not hasattr(torch.Tensor, "register_post_accumulate_grad_hook"), reason="needs PyTorch 2.1"
 )
@@ -46,7 +46,7 @@ def test_each_gradient_keeps_its_scale_and_its_layout(bits):
     for p, value in zip(parameters, [*values[:3], values[3].to_sparse(1)]):
         p.grad = value.clone()
     agent = Echo(parameters)
-    agent.upload.begin(bits, 0)
+    agent.upload.begin(bits)
     agent.exchange(bits)
     assert agent.upload.is_finite
     for p, value in zip(parameters, values[:4]):
@@ -64,22 +64,10 @@ def test_an_overflow_survives_every_code(bits, overflow):
     assert not codes.decode(data, bits)[200].isfinite()
 
 
-@pytest.mark.parametrize(("bits", "start"), [(8, "50387f8e0077"), (4, "803e97fc0005")])
-def test_the_bytes_are_those_of_the_agent(bits, start):  # vec/levels_test.go has the same
+def test_the_bytes_are_those_of_the_agent():  # vec/levels_test.go has the same
     values = torch.zeros(codes.BLOCK, dtype=torch.bfloat16)
-    values[[0, 1, 3, 64, 65]] = torch.tensor([3, -0.9375, 1.5, -3, -0.375]).bfloat16()
-    assert codes.encode(values, bits).numpy().tobytes().hex().startswith(start)
-
-
-def test_a_small_value_reaches_a_later_sum_but_an_overflow_does_not():
-    p, total = torch.nn.Parameter(torch.zeros(2)), 0
-    agent = Echo([p])
-    for step in range(101):
-        p.grad = torch.tensor([1 if step else math.inf, 0.02])
-        agent.upload.begin(4, step)
-        agent.exchange(4)
-        total += p.grad if step else 0
-    assert total.tolist() == pytest.approx([100, 2], abs=0.15)
+    values[[0, 1, 3]] = torch.tensor([3, -0.9375, 1.5]).bfloat16()
+    assert codes.encode(values, 8).numpy().tobytes().hex().startswith("50387f8e0077")
 
 
 CHANGES = {
@@ -97,7 +85,7 @@ def test_gradients_leave_early_unless_the_script_changes_them(change):
     early = []
     model[0].weight.register_hook(lambda _: early.append(bool(agent.parts)))
     for _ in range(2):
-        agent.upload.begin(32, 0)
+        agent.upload.begin(32)
         agent.upload.overlap()
         model(torch.randn(16)).sum().backward()
         CHANGES[change](model)

@@ -15,7 +15,8 @@ func codecs() {
 	order := packOrder()
 	encodeInt8(order)
 	decodeInt8()
-	levels(order)
+	encodeLevels(order)
+	addLevels()
 }
 
 func encodeBF16() {

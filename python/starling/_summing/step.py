@@ -183,7 +183,7 @@ class SharedStep(Step):
         self.task = []
         if trains:
             self._begin_task(_task_of(self.batch, answer))
-            self._upload.begin(answer["bits"], self.batch.number)
+            self._upload.begin(answer["bits"])
         if self.task:
             return
         if trains and self.batch.layout.repeats:  # a short batch lacks that range

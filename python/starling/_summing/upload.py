@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from collections import defaultdict
 from functools import partial
 from typing import Any
 
@@ -15,7 +14,6 @@ from .gradients import DEVICE_BUCKET
 from .vector import Vector
 
 MIN_PARTS = 4  # of a vector that has enough buckets
-MAX_REMAINDER_AGE = 8  # steps, after which the gradients may be much smaller
 
 
 class Upload:
@@ -32,16 +30,11 @@ class Upload:
         self._overlaps = len(self._buckets) > 1 and hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
         self._hooks: list[Any] = []
         self._lock = threading.Lock()  # each device has a thread for its backward pass
-        self._feedback: dict[int, codes.Feedback] = defaultdict(codes.Feedback)  # by bucket
-        self._step = 0
-        self.begin(codes.EXACT, 0)
+        self.begin(codes.EXACT)
 
-    def begin(self, bits: int, step: int) -> None:
+    def begin(self, bits: int) -> None:
         """Begin a task."""
         self.release()
-        if step > self._step + MAX_REMAINDER_AGE:
-            self._feedback.clear()
-        self._step = step
         self._bits = bits
         self._coded = 0  # buckets
         self._unsent = 0  # of their bytes, which lie at the start of the vector's memory
@@ -67,8 +60,7 @@ class Upload:
         if self._has_changed():
             self._overlaps = False
             self._channel.tell("part", b"", again=True)
-            self._feedback.clear()
-            self.begin(self._bits, self._step)
+            self.begin(self._bits)
         self._code(len(self.vector.parameters))
         self._append(self.vector.figures.view(torch.int8))
         return self.vector.memory[: self._unsent]
@@ -93,7 +85,7 @@ class Upload:
         part = codes.size_of(min(self.vector.size // MIN_PARTS, DEVICE_BUCKET), self._bits)
         while self._coded < len(self._buckets) and self._buckets[self._coded].spans[-1].parameter < complete:
             values = self.vector.gradients.gather(self._buckets[self._coded], codes.type_of(self._bits))
-            data = self._append(self._feedback[self._coded].encode(values, self._bits))
+            data = self._append(codes.encode(values, self._bits))
             self.is_finite &= codes.is_finite(data, self._bits)
             self._coded += 1
             if self._unsent >= part and self._coded < len(self._buckets):

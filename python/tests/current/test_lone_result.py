@@ -274,7 +274,7 @@ def test_peers_with_other_data_say_so_and_train_all_of_theirs(tmp_path):
     assert "the peers' data or their order differ" in (tmp_path / "a/log").read_text()
 
 
-@pytest.mark.parametrize(("bits", "method", "bound"), [(4, "compressed", 0.3), (32, "exact", 1e-5)])
+@pytest.mark.parametrize(("bits", "method", "bound"), [(8, "compressed", 0.05), (32, "exact", 1e-5)])
 def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, method, bound):
     def script(_):
         torch.manual_seed(0)
