@@ -1,5 +1,6 @@
 """Gradients travel in buckets and in any code, and begin to leave during the backward pass."""
 
+import contextlib
 import math
 
 import pytest
@@ -16,6 +17,8 @@ overlapping = pytest.mark.skipif(
 
 class Echo:
     """An agent whose sum has one term."""
+
+    copying = contextlib.nullcontext
 
     def __init__(self, parameters):
         self.upload = Upload(Vector(parameters, [], 1), self)

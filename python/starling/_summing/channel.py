@@ -19,7 +19,7 @@ class Channel:
     def __init__(self, address: str) -> None:
         self._address = address
         self._link: Link | None = None
-        self._copies = 0
+        self.copies = 0  # see take_copies
 
     def ask(self, kind: str, blob: Any, vector: Any, **fields: Any) -> dict[str, Any]:
         """Send a message, and return the instruction. A sum is written to vector, and a state is in its field state."""
@@ -52,11 +52,11 @@ class Channel:
         """Count some time as a part of the exchange."""
         began = time.perf_counter_ns()
         yield
-        self._copies += time.perf_counter_ns() - began
+        self.copies += time.perf_counter_ns() - began
 
     def take_copies(self) -> int:
         """Return the nanoseconds of copying since the last call."""
-        copies, self._copies = self._copies, 0
+        copies, self.copies = self.copies, 0
         return copies
 
     def close(self) -> None:

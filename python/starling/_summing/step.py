@@ -150,14 +150,14 @@ class SharedStep(Step):
             if not self._left:
                 self._upload.overlap()
         self._frozen = self._replica.sample_frozen(self.batch.number)
-        self._began = time.perf_counter()
+        self._began = self._work_clock()
 
     def end_work(self) -> None:
         if self._began is None:
             return
         if not self._left:  # waits for the device, as the copy of the gradients would
             self._vector.parameters[0].detach().flatten()[:1].cpu()
-        self._work += time.perf_counter() - self._began
+        self._work += self._work_clock() - self._began
         self._began = None
         self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
 
@@ -173,6 +173,10 @@ class SharedStep(Step):
     def submit(self, repeats: bool) -> None:
         self.end_work()
         self._follow(self._send(repeats) if self.answer["action"] == "train" else self.answer)
+
+    def _work_clock(self) -> float:
+        """Return seconds without those of copying, which one machine would not need."""
+        return time.perf_counter() - self._channel.copies / 1e9
 
     def _place(self, piece: Piece) -> int:
         return piece.number * piece.of + piece.parts[0]

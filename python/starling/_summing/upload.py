@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from contextlib import nullcontext
 from functools import partial
 from typing import Any
 
@@ -28,6 +29,7 @@ class Upload:
         self._channel = channel
         self._buckets = vector.gradients.buckets
         self._overlaps = len(self._buckets) > 1 and hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
+        self._on_host = vector.parameters[0].device.type == "cpu"  # elsewhere a copy waits for the backward pass
         self._hooks: list[Any] = []
         self._lock = threading.Lock()  # each device has a thread for its backward pass
         self.begin(codes.EXACT)
@@ -67,7 +69,7 @@ class Upload:
 
     def _complete(self, index: int, _: Any) -> None:
         parameters, checksums = self.vector.parameters, self._checksums
-        with self._lock:
+        with self._lock, self._channel.copying() if self._on_host else nullcontext():
             self._pending.discard(index)
             while len(checksums) < len(parameters) and len(checksums) not in self._pending:
                 checksums.append(_checksum(parameters[len(checksums)]))
