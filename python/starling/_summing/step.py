@@ -166,8 +166,12 @@ class SharedStep(Step):
         if self._parts:
             self._losses.append((self._place(piece), loss.detach()))
 
-    def substitute(self, piece: Piece, trained: Piece) -> None:
-        """Note that the loop trains other rows of a micro-batch than it was asked to."""
+    def substitute(self, piece: Piece, trained: Piece, all_do: bool) -> None:
+        """Note what the loop trains for a piece. Other rows fit only the portions of peers that substitute too.
+
+        Unless all are known to, the other peers try the task. It counts if none can do as it was asked.
+        """
+        self._deviates |= len(trained.parts) != len(piece.parts) and not all_do
         self._surplus += len(trained.parts) - len(piece.parts)
 
     def submit(self, repeats: bool) -> None:
@@ -201,7 +205,8 @@ class SharedStep(Step):
         self.task = pieces
         self._left = len(pieces)
         self._parts = 0  # of the pieces that have begun
-        self._surplus = 0
+        self._surplus = 0  # these two follow from substitute
+        self._deviates = False
         self._work = 0.0
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
@@ -226,7 +231,7 @@ class SharedStep(Step):
         is_suspect = not self._upload.is_finite and (self.batch.layout.repeats or not self._replica.has_scaler())
         is_timed = self._parts == self.answer["task"]["count"] and not self._left and not self._surplus
         work = round(1e9 * self._work * slowdown.factor()) if is_timed else 0
-        fields = {"work": work, "faulty": is_suspect or self._left > 0, "repeats": repeats}
+        fields = {"work": work, "faulty": is_suspect or self._deviates or self._left > 0, "repeats": repeats}
         with self._session.slowdown.waiting():
             return self._channel.ask("submit", rest, vector.memory, **fields)
 

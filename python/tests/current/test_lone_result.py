@@ -16,6 +16,7 @@ from datasets import Dataset
 from forked import Host, together, wait_for
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET
+from test_row_trial import job as with_padding
 from test_shared_loops import Job, accelerated, fit, nested
 from tokenizers import Tokenizer, models
 from torch import nn
@@ -294,3 +295,24 @@ def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, m
     assert (a - lone).norm() < bound * lone.norm()
     assert f"method     {method}" in log
     assert "time       a trained" in log
+
+
+@pytest.mark.parametrize("failing", [(), (1,), (0, 1)])
+def test_no_row_is_lost_wherever_a_trial_fails(tmp_path, failing):
+    def script(index):
+        def loss(logits, labels, _):
+            sizes.append(len(labels))
+            time.sleep(0.002 * labels.numel())
+            assert index not in failing or len(labels) == 4
+            return nn.functional.cross_entropy(logits, labels)
+
+        sizes = []
+        options = {"optim": "sgd", "learning_rate": 0.1, "max_steps": 8, "save_strategy": "no"}
+        trainer = with_padding(loss)(gradient_accumulation_steps=3, **options)
+        trainer.train()
+        return parameters_to_vector(trainer.model.parameters()).detach(), min(sizes)
+
+    peers, (lone, _) = together(tmp_path, script, SHARED), script(0)
+    for weights, fewest_rows in peers:
+        torch.testing.assert_close(weights, lone)
+        assert fewest_rows == 1

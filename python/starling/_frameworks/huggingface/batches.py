@@ -175,7 +175,7 @@ class TrainerBatches:
             if asked.number >= len(self._batches):
                 continue
             piece = self._rows.feasible(asked)
-            step.substitute(asked, piece)
+            step.substitute(asked, piece, all_do=not self._rows.has_rows(asked))
             if (loss := self._rows.train(train, piece)) is not None:
                 step.record(piece, loss)
                 self._logs.take_metrics(piece, self._rows.share_of_labels(piece))

@@ -79,6 +79,10 @@ class Rows:
             self._outcome = outcome
             self._tried |= batch.traits
 
+    def has_rows(self, piece: Piece) -> bool:
+        """Report whether only a trial could keep the micro-batch of a piece from being divided."""
+        return self._batches[piece.number].is_divisible
+
     def feasible(self, piece: Piece) -> Piece:
         """Return what this peer trains for a piece. That may be no rows."""
         batch = self._batches[piece.number]
