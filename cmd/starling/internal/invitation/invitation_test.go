@@ -118,7 +118,7 @@ func TestFilesAndCommandsBecomeNeeds(t *testing.T) {
 func TestEveryKeyIsClassified(t *testing.T) {
 	own := []string{"topology.forget_after", "train.eval_every"}
 	own = append(own, "train.task.decimal", "train.task.encoding", "train.task.quote") // of the peer's own file
-	own = append(own, "train.task.min_rows")                                           // each site chooses its own
+	own = append(own, "train.task.min_rows", "train.min_bits")                         // each site chooses its own
 	var seen []string
 	var walk func(key string, typ reflect.Type, carried bool)
 	walk = func(key string, typ reflect.Type, carried bool) {
