@@ -10,9 +10,7 @@ from starling._summing.upload import Upload
 from starling._summing.vector import Vector
 
 ERRORS = {32: 0, 16: 0.003, 8: 0.04}
-overlapping = pytest.mark.skipif(
-    not hasattr(torch.Tensor, "register_post_accumulate_grad_hook"), reason="needs PyTorch 2.1"
-)
+OVERLAPS = torch.__version__ >= "2.1"
 
 
 class Echo:
@@ -80,7 +78,6 @@ CHANGES = {
 }
 
 
-@overlapping
 @pytest.mark.parametrize("change", CHANGES)
 def test_gradients_leave_early_unless_the_script_changes_them(change):
     model = torch.nn.Sequential(*(torch.nn.Linear(16, 16) for _ in range(4)))
@@ -95,4 +92,4 @@ def test_gradients_leave_early_unless_the_script_changes_them(change):
         want = [p.grad.clone() for p in model.parameters()]
         agent.exchange(32)
         assert all(map(torch.equal, want, (p.grad for p in model.parameters())))
-    assert (early[0], early[-1]) == (True, change == "none")
+    assert (early[0], early[-1]) == (OVERLAPS, OVERLAPS and change == "none")
