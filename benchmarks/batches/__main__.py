@@ -78,10 +78,7 @@ def run_peers(job: str, seed: int, arm: Arm, pace: float, options: argparse.Name
 
 
 def stored(path: Path, run: Callable[[], Result]) -> Result:
-    """Return the result in a file, which run provides if it is missing."""
-    if not path.exists():
-        files.save(path, run()._asdict())
-    return Result(**json.loads(path.read_text()))
+    return Result(**files.stored(path, lambda: run()._asdict()))
 
 
 def run_alone(job: str, seed: int, options: argparse.Namespace, name: str = "alone") -> Result:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -19,3 +20,10 @@ def save(path: Path, result: Any) -> None:
     """Write a JSON file atomically."""
     path.with_suffix(".part").write_text(json.dumps(result))
     path.with_suffix(".part").replace(path)
+
+
+def stored(path: Path, run: Callable[[], Any]) -> Any:
+    """Return the result in a JSON file, which run provides if it is missing."""
+    if not path.exists():
+        save(path, run())
+    return json.loads(path.read_text())

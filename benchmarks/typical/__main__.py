@@ -83,9 +83,7 @@ def run_starling(job: Job, arm: Arm, options: argparse.Namespace) -> Run:
 
 def stored(folder: Path, key: list[Any], run: Callable[[], Run]) -> Run:
     path = folder / (quote("-".join(map(str, key)), safe="=") + ".json")
-    if not path.exists():
-        files.save(path, run())
-    return list(json.loads(path.read_text()))
+    return list(files.stored(path, run))
 
 
 def measure(name: str, system: str, seed: int, options: argparse.Namespace) -> list[float]:

@@ -96,3 +96,13 @@ func TestUsageShowsWhoWaits(t *testing.T) {
 		t.Errorf("%v batches, and %v of the time waiting", batches, waiting)
 	}
 }
+
+func TestASpeedWithoutAnOfferDoesNotCountInTheVerdict(t *testing.T) {
+	m, other := New(Config{Self: "a"}), newLink("b")
+	other.Cost.Work = 1
+	m.group = append(m.group, other)
+	m.now = protocol.Time(partTime)
+	if got := m.usualTime(&Plan{}); !other.valid() || got != partTime {
+		t.Errorf("the round counts as %v", got)
+	}
+}

@@ -102,7 +102,7 @@ func (m *Machine) usualTime(p *Plan) protocol.Duration {
 			work += r.Work
 		}
 		longest = max(longest, work)
-		if l.wholeStep() == m.fastestStep() {
+		if l.Phase != Absent && l.wholeStep() == m.fastestStep() { // an absent trainer may have no offer
 			t, b := l.trainer(), stepcost.Batch{Parts: l.Offer.Parts()}
 			usual = max(usual, t.Work.Times(t.Share(b, t.RangeLoad(b, 0, p.partsOf(l.id)))))
 		}

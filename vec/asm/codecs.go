@@ -81,6 +81,12 @@ func encodeInt8(order Mem) {
 		q := op(VDIVPS, scale, op(VSUBPS, load(base, j), load(x, j)))
 		return op(VCVTPS2DQ, op(VMAXPS, bottom, op(VMINPS, top, q)))
 	}
+	l.pack(levels, level, ordered)
+	leave()
+}
+
+// pack emits the loop that stores the integers of level as bytes. ordered holds the result of packOrder.
+func (l loop) pack(levels Mem, level func(j int) Register, ordered Register) {
 	pair := func(j int) Register {
 		low := level(j)
 		return op(VPACKSSDW, level(j+1), low)
@@ -89,7 +95,6 @@ func encodeInt8(order Mem) {
 		low := pair(0)
 		store(op(VPERMD, op(VPACKSSWB, pair(2), low), ordered), levels, 0)
 	})
-	leave()
 }
 
 func decodeInt8() {

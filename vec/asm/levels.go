@@ -18,14 +18,7 @@ func encodeLevels(packOrder Mem) {
 		size := op(VPSRAD, Imm(levelShift), op(VPSUBD, floor, op(VANDPS, magnitude, v)))
 		return withSignOf(v, op(VPMAXSD, none, size))
 	}
-	pair := func(j int) Register {
-		low := level(j)
-		return op(VPACKSSDW, level(j+1), low)
-	}
-	l.run(func() {
-		low := pair(0)
-		store(op(VPERMD, op(VPACKSSWB, pair(2), low), ordered), levels, 0)
-	})
+	l.pack(levels, level, ordered)
 	leave()
 }
 

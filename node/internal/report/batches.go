@@ -11,7 +11,6 @@ import (
 
 // divisions follows how the peers divide their batches.
 type divisions struct {
-	shared bool // the last batch was
 	latest string
 	blocks int      // in a row that latest describes
 	peers  int      // in the last printed division
@@ -24,7 +23,6 @@ const steadyBlocks = 4
 // printDivision prints how the peers divide a batch when that has changed.
 func (r *Reporter) printDivision(d protocol.Division, bits gradient.Bits) {
 	s := &r.divisions
-	s.shared = d.Shared()
 	text := describeDivision(d)
 	if d.Peers > 1 && bits != gradient.Exact {
 		text += fmt.Sprintf("; gradients are compressed to %d bits", bits)

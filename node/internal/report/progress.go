@@ -137,7 +137,7 @@ func (r *Reporter) printProgress(s Status) {
 	}
 	if p := s.Progress; p != nil {
 		company := partners(used, all, s.Links)
-		if r.divisions.shared && used > 0 {
+		if r.usage.isShared() && used > 0 {
 			company = "sharing batches with " + counted(used, "neighbour")
 		}
 		r.Say("%s   %s%s%s%s", p.Position(), loss, company, p.Pace(), r.slowest()+r.shards())

@@ -48,7 +48,7 @@ func (r *Reporter) Sharing(last summing.Report) {
 }
 
 func (u *usage) count(last summing.Report, hasAveraged bool) {
-	switch wasShared := u.bits() > 0; {
+	switch wasShared := u.isShared(); {
 	case last.Division.Shared():
 		u.shared++
 		u.fewestBits = min(cmp.Or(u.fewestBits, last.Bits), last.Bits)
@@ -59,6 +59,9 @@ func (u *usage) count(last summing.Report, hasAveraged bool) {
 		u.averaged++
 	}
 }
+
+// isShared reports whether the last batch was.
+func (u *usage) isShared() bool { return u.bits() > 0 }
 
 func (u *usage) bits() gradient.Bits {
 	if len(u.recent) == 0 {

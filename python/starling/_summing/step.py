@@ -58,6 +58,11 @@ class Piece(NamedTuple):
         """The factor on a loss that is a mean over its rows."""
         return len(self.parts) / self.of
 
+    @property
+    def is_whole(self) -> bool:
+        """Whether it is the micro-batch as the script would train it."""
+        return self.share == 1 and not self.trims
+
 
 def pieces_of(batch: Batch, first: int, count: int) -> list[Piece]:
     """Return the pieces in a range of parts, as far as the batch has them."""
@@ -156,7 +161,7 @@ class SharedStep(Step):
         if self._began is None:
             return
         if not self._left:  # waits for the device, as the copy of the gradients would
-            self._vector.parameters[0].detach().flatten()[:1].cpu()
+            self._vector.parameters[-1].detach().flatten()[:1].cpu()
         self._work += self._work_clock() - self._began
         self._began = None
         self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))

@@ -69,7 +69,7 @@ class Rows:
 
     def prepare(self, train: Train, task: list[Piece]) -> None:
         """Run the trials that a task needs."""
-        if self._declared or not any(piece.share < 1 or piece.trims for piece in task):
+        if self._declared or all(piece.is_whole for piece in task):
             return
         while not self.obstacle and (untried := [b for b in self._batches if b.is_divisible and not self._is_tried(b)]):
             batch = max(untried, key=lambda each: (len(each.traits - self._tried), -each.width))
@@ -86,7 +86,7 @@ class Rows:
     def feasible(self, piece: Piece) -> Piece:
         """Return what this peer trains for a piece. That may be no rows."""
         batch = self._batches[piece.number]
-        if piece.share == 1 and not piece.trims:
+        if piece.is_whole:
             return piece
         if not self.obstacle and batch.is_divisible and (self._declared or self._is_tried(batch)):
             return piece._replace(trims=piece.trims and self._outcome.trims and "padding" in self._tried)
@@ -95,7 +95,7 @@ class Rows:
     def train(self, train: Train, piece: Piece) -> Any:
         """Train a feasible piece and return its loss, or None if it has no weight in that of the batch."""
         batch = self._batches[piece.number]
-        if piece.share == 1 and not piece.trims:
+        if piece.is_whole:
             return train(fresh(batch.inputs))
         if not piece.parts or not (weight := batch.weight(piece.parts, self._outcome.weighting)):
             return None
