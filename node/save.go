@@ -28,7 +28,7 @@ type saver struct {
 	nextSave   time.Time       // no periodic checkpoint begins before it
 	lastPause  time.Duration   // of the last large checkpoint
 	stretched  bool            // the user was told that it exceeds checkpoint.every
-	firstDue   time.Time       // see endsSoon
+	firstDue   time.Time       // when the first periodic checkpoint was due
 	endSaved   bool            // the last checkpoint is that of dismissTrainer, and the peer has not trained since
 
 	// See onAlone.
@@ -123,16 +123,21 @@ func (l *loop) saveAllowed() bool {
 		return true
 	}
 	job, _ := l.machine.Job()
-	return job.Total == 0 || !l.endsSoon(now, time.Duration(job.Remaining), l.model.Params)
+	return job.Total == 0 || !l.endsSoon(now, time.Duration(job.Remaining), l.model.Params, l.report.SharesBatches())
 }
 
 // endsSoon reports whether the final checkpoint can replace the first periodic one. That is so if the run ends within
-// the interval that would follow the first, so a crash loses no more work than it may at any later time.
-func (s *saver) endsSoon(now time.Time, remaining time.Duration, params int) bool {
+// the interval that would follow the first, so a crash loses no more work than it may at any later time. If other
+// peers have the same state, only a crash of all would lose any, and the longest such interval applies.
+func (s *saver) endsSoon(now time.Time, remaining time.Duration, params int, isReplicated bool) bool {
 	if s.firstDue.IsZero() {
-		s.firstDue = now.Add(min(pauseFactor*pausePerParam*time.Duration(params), maxFirstInterval))
+		s.firstDue = now
 	}
-	return now.Add(remaining).Before(s.firstDue)
+	interval := maxFirstInterval
+	if !isReplicated {
+		interval = min(pauseFactor*pausePerParam*time.Duration(params), interval)
+	}
+	return now.Add(remaining).Before(s.firstDue.Add(interval))
 }
 
 // onSaveDue starts a periodic checkpoint. For a large model that is trained in place, it first prepares the files.

@@ -88,18 +88,21 @@ func TestTheFinalCheckpointReplacesTheFirstInAShortRun(t *testing.T) {
 	for _, c := range []struct {
 		params           int
 		after, remaining time.Duration // since the first checkpoint was due, and until the end
-		want             bool
+		replicated, want bool
 	}{
-		{80e6, 0, time.Minute, true},
-		{80e6, 0, 2 * time.Minute, false},
-		{80e6, time.Minute, time.Minute, false}, // the run has slowed down
-		{80e6, 2 * time.Minute, 0, false},       // the remaining time is still unknown
-		{5e6, 0, 10 * time.Second, false},
-		{2e9, 0, 16 * time.Minute, false},
+		{80e6, 0, time.Minute, false, true},
+		{80e6, 0, 2 * time.Minute, false, false},
+		{80e6, time.Minute, time.Minute, false, false}, // the run has slowed down
+		{80e6, 2 * time.Minute, 0, false, false},       // the remaining time is still unknown
+		{5e6, 0, 10 * time.Second, false, false},
+		{2e9, 0, 16 * time.Minute, false, false},
+		{80e6, 2 * time.Minute, 10 * time.Minute, true, true},
+		{80e6, 6 * time.Minute, 10 * time.Minute, true, false},
 	} {
 		var s saver
 		due := time.Unix(1, 0)
-		if s.endsSoon(due, 0, c.params); s.endsSoon(due.Add(c.after), c.remaining, c.params) != c.want {
+		s.endsSoon(due, 0, c.params, false)
+		if s.endsSoon(due.Add(c.after), c.remaining, c.params, c.replicated) != c.want {
 			t.Errorf("wrong answer for %+v", c)
 		}
 	}

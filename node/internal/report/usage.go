@@ -70,6 +70,9 @@ func (u *usage) bits() gradient.Bits {
 	return u.recent[len(u.recent)-1].Bits
 }
 
+// SharesBatches reports whether the peer has shared its last batch.
+func (r *Reporter) SharesBatches() bool { return r.usage.isShared() }
+
 // SumBits returns observe.Progress.SumBits.
 func (r *Reporter) SumBits() int { return int(r.usage.bits()) }
 
