@@ -81,7 +81,7 @@ def main() -> None:
         "python3 -m benchmarks.codes", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--jobs", nargs="+", choices=JOBS, default=list(JOBS))
-    parser.add_argument("--bits", nargs="+", type=int, choices=(16, 8), default=[16, 8])
+    parser.add_argument("--bits", nargs="+", type=int, choices=(16, 8, 4), default=[16, 8, 4])
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")
     options = parser.parse_args()
     torch.set_num_threads(1)

@@ -10,19 +10,21 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Bits is the width of a coded value: float32, bfloat16, or a level of vec.AppendLevels.
+// Bits is the width of a coded value: float32, bfloat16, or one of vec.AppendLevels or vec.AppendSquares.
 type Bits int
 
-// Exact is the width that loses nothing.
-const Exact Bits = 32
-
-const levels Bits = 8
+// Some of the widths.
+const (
+	Exact   Bits = 32 // loses nothing
+	Levels  Bits = 8  // the narrowest that keeps small values beside large ones
+	Squares Bits = 4
+)
 
 // Block is the number of values that are coded together.
 const Block = vec.LevelBlock
 
 // Widths returns all valid widths, from the widest.
-func Widths() []Bits { return []Bits{Exact, 16, levels} }
+func Widths() []Bits { return []Bits{Exact, 16, Levels, Squares} }
 
 // AtLeast returns the narrowest width that has some bits, or Exact.
 func AtLeast(bits int) Bits {
@@ -58,8 +60,11 @@ func (s Shape) Slice(first, count int) Shape {
 func (s Shape) Bytes(bits Bits) int { return s.codedBytes(bits) + 4*(s.Size-s.Coded) }
 
 func (s Shape) codedBytes(bits Bits) int {
-	if bits == levels {
+	switch bits {
+	case Levels:
 		return s.Coded / Block * vec.LevelBytes
+	case Squares:
+		return s.Coded / Block * vec.SquareBytes
 	}
 	return s.Coded * (int(bits) / 8)
 }
@@ -80,8 +85,10 @@ func (a *Adder) Add(s Shape, terms []Vector, bits Bits) Vector {
 	switch {
 	case bits == Exact:
 		data = append(data, floats.Bytes(coded)...)
-	case bits == levels:
+	case bits == Levels:
 		data = vec.AppendLevels(data, coded)
+	case bits == Squares:
+		data = vec.AppendSquares(data, coded)
 	case vec.Finite(coded):
 		data = vec.AppendBF16(data, coded)
 	default:
@@ -102,11 +109,13 @@ func (a *Adder) decode(s Shape, terms []Vector) {
 	coded := a.sum[:s.Coded]
 	for _, t := range terms {
 		end := s.codedBytes(t.Bits)
-		switch {
-		case t.Bits == Exact:
+		switch t.Bits {
+		case Exact:
 			a.addExact(coded, t.Data[:end])
-		case t.Bits == levels:
+		case Levels:
 			vec.AddLevels(coded, t.Data[:end])
+		case Squares:
+			vec.AddSquares(coded, t.Data[:end])
 		default:
 			vec.Axpy(coded, 1, vec.WidenBF16(a.room(s.Coded), t.Data[:end]))
 		}

@@ -12,14 +12,14 @@ func TestEveryCodeKeepsTheFiguresAndAnOverflow(t *testing.T) {
 	shape := Shape{Size: Block + 1, Coded: Block}
 	coded := func(first float64, bits Bits) Vector {
 		x := make([]float32, shape.Size)
-		x[0], x[Block-1], x[Block] = float32(first), -0.75, math.Pi
+		x[0], x[Block-1], x[Block] = float32(first), -49, math.Pi
 		return a.Add(shape, []Vector{{Exact, floats.Bytes(x)}}, bits)
 	}
 	for _, from := range Widths() {
 		for _, to := range Widths() {
-			sum := a.Add(shape, []Vector{coded(3, from), coded(3, to)}, to)
+			sum := a.Add(shape, []Vector{coded(49, from), coded(49, to)}, to)
 			if len(sum.Data) != shape.Bytes(to) || !a.Finite(shape, sum) ||
-				a.sum[0] != 6 || a.sum[1] != 0 || a.sum[Block-1] != -1.5 || a.sum[Block] != 2*math.Pi {
+				a.sum[0] != 98 || a.sum[1] != 0 || a.sum[Block-1] != -98 || a.sum[Block] != 2*math.Pi {
 				t.Errorf("from %d to %d bits: %v", from, to, a.sum)
 			}
 			for _, overflow := range []float64{math.Inf(-1), math.NaN()} {

@@ -52,6 +52,7 @@ type Load struct {
 	Calls  int // forward and backward passes
 	Parts  int
 	Tokens int // including the padding of each call; 0: unknown
+	Last   int // the tokens of the last call
 }
 
 // Trainer is the speed of one peer. Its Work is that for a usual batch, as the script trains it.
@@ -61,10 +62,16 @@ type Trainer struct {
 	// CallShare is the share of Work that does not depend on the size of the micro-batches. It is large on a device that
 	// they do not fill.
 	CallShare float64
+	// Overlap is the share of its last call during which it sends its gradient, at an even pace.
+	Overlap float64
 }
 
-// UsualCallShare stands for a CallShare that has not been measured.
-const UsualCallShare = 0.1
+const (
+	// UsualCallShare stands for a CallShare that has not been measured.
+	UsualCallShare = 0.1
+	// UsualOverlap is the share of a call in its backward pass if most weights are frozen. It is larger otherwise.
+	UsualOverlap = 0.5
+)
 
 // Share returns the time of a load as a share of Work.
 func (t Trainer) Share(b Batch, l Load) float64 {
@@ -78,11 +85,21 @@ func (t Trainer) Share(b Batch, l Load) float64 {
 // maxShare keeps the sizes that a peer claims from overflowing a duration.
 const maxShare = 100
 
-func (t Trainer) time(b Batch, l Load) protocol.Duration {
-	if l.Parts == 0 {
-		return 0
+// LastCall returns the share of a load's time in its last call.
+func (t Trainer) LastCall(b Batch, l Load) float64 {
+	if l.Last == 0 {
+		return 1 / float64(l.Calls)
 	}
-	return t.For(min(t.Share(b, l), maxShare))
+	return t.Share(b, Load{Calls: 1, Tokens: l.Last}) / t.Share(b, l)
+}
+
+func (t Trainer) portion(b Batch, l Load) Portion {
+	if l.Parts == 0 {
+		return Portion{}
+	}
+	share := min(t.Share(b, l), maxShare)
+	overlap := t.Work.Times(share * t.LastCall(b, l) * t.Overlap)
+	return Portion{Count: l.Parts, Time: t.For(share), Sends: t.For(share) - overlap}
 }
 
 // RangeLoad returns the load of consecutive parts, if their sizes are unknown.
@@ -92,20 +109,29 @@ func (t Trainer) RangeLoad(b Batch, first, count int) Load {
 }
 
 // Calls sorts some rows, and returns those of each call. A call has rows of one micro-batch. If trims is set, it pads
-// them only to the longest, and shorter ones get another call where that saves time.
+// them only to the longest, and shorter ones get another call where that saves time. The longest call comes last, so
+// that it hides the most of the exchange.
 func (t Trainer) Calls(b Batch, rows []int, trims bool) (calls [][]int, l Load) {
 	grain := b.Parts / t.MicroBatches
 	b.sort(rows, grain, trims)
 	callTokens := t.CallShare / (1 - t.CallShare) * b.Usual / float64(t.MicroBatches)
+	longest := 0
 	for l.Parts = len(rows); len(rows) > 0; l.Calls++ {
 		end, _ := slices.BinarySearchFunc(rows, rows[0]/grain+1, func(row, next int) int { return row/grain - next })
 		width, count := b.size(rows[0], trims), 1
 		for count < end && (!trims || float64((width-b.size(rows[count], trims))*(end-count)) <= callTokens) {
 			count++
 		}
+		if width*count >= l.Last {
+			longest = len(calls)
+			l.Last = width * count
+		}
 		calls = append(calls, rows[:count])
 		l.Tokens += width * count
 		rows = rows[count:]
+	}
+	if last := len(calls) - 1; last > longest {
+		calls[longest], calls[last] = calls[last], calls[longest]
 	}
 	return calls, l
 }

@@ -37,33 +37,56 @@ type Choice struct {
 	Copies   protocol.Duration // between a trainer and its agent, with the coding
 }
 
-// Time returns that of the step, if the exchange does not overlap the last backward pass.
+// Time returns that of the step.
 func (c Choice) Time() protocol.Duration { return c.Compute() + c.Transfer + c.Copies }
 
 const (
 	// A step may take exactMargin times as long to be exact, and widerMargin times for any other wider code. It may
 	// always take slack longer, which is less than its noise.
-	exactMargin, widerMargin = 1.1, 1.03
+	exactMargin, widerMargin = 1.1, 1.01
 	slack                    = protocol.Second / 20
+	// rowsMargin is the factor by which rows must shorten a step. The script was written for whole micro-batches.
+	rowsMargin = 1.05
 	// slowerLink is the factor between two rates that measurements of equal links do not reach.
 	slowerLink = 2
 )
 
-// Choose returns the widest code that makes the step nearly as short as any, with the best peers for it.
+// Choose returns the widest code that makes the step nearly as short as any, with the best peers and division for it.
 func (s Step) Choose() Choice {
+	grain := s.Batch.Parts / s.Layout.MicroBatches
+	if !s.Layout.Splits || grain == 1 || s.Batch.Parts > protocol.MaxMicroBatches {
+		return widest(s.byWidth(grain))
+	}
+	best := s.byWidth(1)
+	// Nothing but rows would occupy the other peers of a single micro-batch, or measure whether its rows pay.
+	if s.Layout.MicroBatches > 1 {
+		for i, whole := range s.byWidth(grain) {
+			if saved := whole.Time() - best[i].Time(); saved <= best[i].Compute().Times(rowsMargin-1) {
+				best[i] = whole
+			}
+		}
+	}
+	return widest(best)
+}
+
+// byWidth returns the shortest step for each code, from the widest. Each keeps unit parts together.
+func (s Step) byWidth(unit int) (best []Choice) {
 	rates := s.rateClasses()
 	var divisions []Division
 	for _, least := range rates {
-		divisions = append(divisions, s.divideAmong(least))
+		divisions = append(divisions, s.divideAmong(least, unit))
 	}
-	var byWidth []Choice
 	for _, bits := range gradient.Widths() {
 		var all []Choice
 		for i, d := range divisions {
 			all = append(all, s.exchanges(d, rates[i:], max(bits, s.MinBits))...)
 		}
-		byWidth = append(byWidth, slices.MinFunc(all, byTime))
+		best = append(best, slices.MinFunc(all, byTime))
 	}
+	return best
+}
+
+func widest(byWidth []Choice) Choice {
 	shortest := slices.MinFunc(byWidth, byTime).Time()
 	if exact := byWidth[0]; exact.Time() <= shortest.Times(exactMargin)+slack {
 		return exact
@@ -88,18 +111,17 @@ func (s Step) rateClasses() []float64 {
 }
 
 // divideAmong leaves out the peers whose links are below a rate.
-func (s Step) divideAmong(least float64) Division {
+func (s Step) divideAmong(least float64, unit int) Division {
 	var trainers []Trainer
 	for _, p := range s.Peers {
 		if p.rate() >= least && !p.Busy {
 			trainers = append(trainers, p.Trainer)
 		}
 	}
-	d := divide(s.Batch, s.Layout, trainers)
+	d := divide(s.Batch, unit, trainers)
 	for i, p := range s.Peers {
 		if p.rate() < least || p.Busy {
-			d.Counts = slices.Insert(d.Counts, i, 0)
-			d.Times = slices.Insert(d.Times, i, 0)
+			d.Portions = slices.Insert(d.Portions, i, Portion{})
 		}
 	}
 	return d

@@ -10,41 +10,45 @@ import (
 
 // Division gives consecutive ranges of an order of the parts to some trainers.
 type Division struct {
-	Unit   int                 // the parts that stay together; if that is 1, the trainers drop padding
-	Order  []int               // empty for that of the batch
-	Counts []int               // of parts, by trainer
-	Times  []protocol.Duration // likewise
+	Unit     int       // the parts that stay together; if that is 1, the trainers drop padding
+	Order    []int     // empty for that of the batch
+	Portions []Portion // by trainer
 }
+
+// Portion is the work of one trainer. It is zero if there is none.
+type Portion struct {
+	Count int               // of parts
+	Time  protocol.Duration // at which it has its gradient
+	Sends protocol.Duration // the time from which it sends that
+}
+
+func (p Portion) isEmpty() bool { return p.Count == 0 }
 
 // Compute returns the time of the slowest trainer.
-func (d Division) Compute() protocol.Duration { return slices.Max(d.Times) }
-
-// rowsMargin is the factor by which rows must shorten a step. Whole micro-batches are what the script was written for.
-const rowsMargin = 1.05
-
-// divide returns the division after which the last trainer finishes earliest, as far as a short search finds it.
-func divide(b Batch, layout protocol.Layout, trainers []Trainer) Division {
-	whole := divideBy(b, b.Parts/layout.MicroBatches, trainers)
-	if !layout.Splits || whole.Unit == 1 || b.Parts > protocol.MaxMicroBatches {
-		return whole
+func (d Division) Compute() (longest protocol.Duration) {
+	for _, p := range d.Portions {
+		longest = max(longest, p.Time)
 	}
-	rows := divideBy(b, 1, trainers)
-	// Nothing else would occupy the other peers of a single micro-batch, or measure whether its rows pay.
-	if rows.Compute().Times(rowsMargin) < whole.Compute() || layout.MicroBatches == 1 {
-		return rows
-	}
-	return whole
+	return longest
 }
 
-func divideBy(b Batch, unit int, trainers []Trainer) Division {
+// Most returns the parts in the largest portion.
+func (d Division) Most() (parts int) {
+	for _, p := range d.Portions {
+		parts = max(parts, p.Count)
+	}
+	return parts
+}
+
+// divide returns the division after which the last trainer finishes earliest, as far as a short search finds it.
+func divide(b Batch, unit int, trainers []Trainer) Division {
 	costs := make([]protocol.Cost, len(trainers))
 	for i, t := range trainers {
 		costs[i] = t.Cost
 	}
 	d := Division{Unit: unit}
 	for i, p := range shard.Apportion(b.Parts/unit, costs) {
-		d.Counts = append(d.Counts, p.Count*unit)
-		d.Times = append(d.Times, trainers[i].time(b, trainers[i].RangeLoad(b, p.First*unit, p.Count*unit)))
+		d.Portions = append(d.Portions, trainers[i].portion(b, trainers[i].RangeLoad(b, p.First*unit, p.Count*unit)))
 	}
 	if b.Sizes == nil {
 		return d
@@ -54,9 +58,8 @@ func divideBy(b Batch, unit int, trainers []Trainer) Division {
 		s.budget--
 	}
 	d.Order = slices.Concat(s.portions...)
-	d.Times = s.times
 	for i, rows := range s.portions {
-		d.Counts[i] = len(rows)
+		d.Portions[i] = s.portion(i, rows)
 	}
 	return d
 }
@@ -78,18 +81,18 @@ func newSearch(b Batch, d Division, trainers []Trainer) *search {
 	s := &search{batch: b, unit: d.Unit, trainers: trainers, budget: searchBudget}
 	rows := Rows(nil, 0, b.Parts)
 	b.sort(rows, b.Parts/trainers[0].MicroBatches, d.Unit == 1)
-	for i, count := range d.Counts {
-		s.portions = append(s.portions, rows[:count])
-		s.times = append(s.times, s.time(i, rows[:count]))
-		rows = rows[count:]
+	for i, p := range d.Portions {
+		s.portions = append(s.portions, rows[:p.Count])
+		s.times = append(s.times, s.portion(i, rows[:p.Count]).Time)
+		rows = rows[p.Count:]
 	}
 	return s
 }
 
-func (s *search) time(trainer int, rows []int) protocol.Duration {
+func (s *search) portion(trainer int, rows []int) Portion {
 	s.budget -= len(rows)
 	_, load := s.trainers[trainer].Calls(s.batch, rows, s.unit == 1)
-	return s.trainers[trainer].time(s.batch, load)
+	return s.trainers[trainer].portion(s.batch, load)
 }
 
 // improve passes a unit from one trainer to a quicker one, possibly in exchange for another, so that both finish before
@@ -115,7 +118,7 @@ func (s *search) pass(from, to int, swaps bool) bool {
 		for j := last; j >= 0 && s.budget > 0; j -= s.unit {
 			newA := slices.Concat(a[:i], b[j:j+returned], a[i+s.unit:])
 			newB := slices.Concat(b[:j], a[i:i+s.unit], b[j+returned:])
-			if timeA, timeB := s.time(from, newA), s.time(to, newB); max(timeA, timeB) < s.times[from] {
+			if timeA, timeB := s.portion(from, newA).Time, s.portion(to, newB).Time; max(timeA, timeB) < s.times[from] {
 				s.portions[from], s.portions[to] = newA, newB
 				s.times[from], s.times[to] = timeA, timeB
 				return true

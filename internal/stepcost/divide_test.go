@@ -1,6 +1,7 @@
 package stepcost
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -31,7 +32,7 @@ func shortest(s Step, portions [][]int, row int) (least protocol.Duration) {
 	for i, p := range s.Peers {
 		if row == s.Batch.Parts {
 			_, load := p.Calls(s.Batch, slices.Clone(portions[i]), true)
-			least = max(least, p.time(s.Batch, load))
+			least = max(least, p.portion(s.Batch, load).Time)
 			continue
 		}
 		portions[i] = append(portions[i], row)
@@ -64,7 +65,8 @@ func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 		s := randomStep(seed, 1+int(seed%5), rows, 1+int(seed%9), 0.1)
 		s.Layout.Splits = seed%2 == 0
 		c, first := s.Choose(), 0
-		for i, count := range c.Counts {
+		for i, p := range c.Portions {
+			count := p.Count
 			_, load := s.Peers[i].Calls(s.Batch, Rows(c.Order, first, count), false)
 			if first += count; !s.Layout.Splits && load.Calls*rows != count {
 				t.Errorf("seed %d: %+v splits a micro-batch", seed, c)
@@ -77,15 +79,59 @@ func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 }
 
 func TestASlowerLinkGetsFewerBits(t *testing.T) {
-	for mbit, want := range map[float64]gradient.Bits{2000: 32, 800: 16, 100: 8} {
+	for mbit, want := range map[float64]gradient.Bits{2000: 32, 200: 8, 40: 4} {
 		s := randomStep(1, 4, 2, 4, 0.1)
 		s.Gradient = gradient.Shape{Size: 5 << 20, Coded: 5 << 20}
 		for i := range s.Peers {
 			s.Peers[i].Up = mbit * 1e6 / 8
+			s.Peers[i].Overlap = UsualOverlap
 		}
 		if got := s.Choose().Bits; got != want {
 			t.Errorf("%v Mbit/s get %d bits", mbit, got)
 		}
+	}
+}
+
+// typicalStep has four equal peers with an adapter of 38 million weights.
+func typicalStep(seed uint64, mbit, overlap float64) Step {
+	s := randomStep(seed, 4, 2, 4, 0.1)
+	s.Gradient = gradient.Shape{Size: 38 << 20, Coded: 38 << 20}
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		p.Up, p.Down, p.Overlap = mbit*1e6/8, mbit*1e6/8, overlap
+	}
+	return s
+}
+
+func TestTheLastCallHidesAPartOfTheTransfer(t *testing.T) {
+	for overlap, want := range map[float64]float64{0: 2.47, 0.5: 1.47, 1: 0.47} { // 1.5 gradients take 2.47 s
+		s := typicalStep(1, 100, overlap)
+		s.Batch.Sizes = nil
+		if got := float64(s.Choose().Transfer) / float64(protocol.Second); math.Abs(got-want) > 0.01 {
+			t.Errorf("with an overlap of %v, the transfer takes %v s", overlap, got)
+		}
+	}
+}
+
+func TestASlowLinkFavoursOneLongCall(t *testing.T) {
+	byRows := map[float64]int{}
+	for seed := range uint64(20) {
+		for _, mbit := range []float64{100, 10_000} {
+			if typicalStep(seed, mbit, 0.7).Choose().Unit == 1 {
+				byRows[mbit]++
+			}
+		}
+	}
+	if byRows[100] >= byRows[10_000] {
+		t.Errorf("the steps that divide rows, by Mbit/s: %v", byRows)
+	}
+}
+
+func TestTheLongestCallComesLast(t *testing.T) {
+	b := Batch{Parts: 3, Sizes: &Sizes{Padded: []int{30, 10, 20}}, Usual: 60}
+	calls, load := Trainer{MicroBatches: 3}.Calls(b, []int{0, 1, 2}, false)
+	if len(calls) != 3 || calls[2][0] != 0 || load.Last != 30 {
+		t.Errorf("got %v and %+v", calls, load)
 	}
 }
 

@@ -1,6 +1,7 @@
 package stepcost
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -10,50 +11,82 @@ import (
 const (
 	// These give Choice.Copies in seconds. They are about half of the processor time that benchmarks.typical reports,
 	// because the rest overlaps with the backward pass or with the transfer.
-	valueCost, byteCost = 4e-9, 4e-9
+	valueCost, byteCost, rootCost = 4e-9, 4e-9, 6e-9
 	// forever bounds the seconds of a transfer.
 	forever = 1e6
 )
 
 // exchanges completes a division in several ways. The slices go to the peers with a portion whose links reach one of
-// the rates, or to those that have sent their gradients before the last trainer finishes.
+// the rates, or to those that begin to send well before the last one does.
 func (s Step) exchanges(d Division, rates []float64, bits gradient.Bits) (all []Choice) {
-	bytes, last := float64(s.Gradient.Bytes(bits)), d.Compute()
-	copies := protocol.Second.Times(float64(valueCost*float64(s.Gradient.Size)) + float64(byteCost*bytes))
-	isEarly := func(i int) bool { return d.Times[i]+transfer(bytes, s.Peers[i].Up)+slack < last }
+	if bits > max(gradient.Levels, s.MinBits) {
+		d = d.withoutOverlap()
+	}
+	copies := s.copies(bits)
 	add := func(sums func(i int) bool) {
 		c := Choice{Division: d, Bits: bits, Copies: copies}
 		for i := range s.Peers {
-			c.Sums = append(c.Sums, d.Counts[i] > 0 && sums(i))
+			c.Sums = append(c.Sums, d.Portions[i].Count > 0 && sums(i))
 		}
 		if slices.Contains(c.Sums, true) {
-			c.Transfer = s.transferOf(c, isEarly)
+			c.Transfer = s.transferOf(c)
 			all = append(all, c)
 		}
 	}
 	for _, least := range rates {
 		add(func(i int) bool { return s.Peers[i].rate() >= least })
 	}
-	add(isEarly)
+	last := d.lastToSend()
+	add(func(i int) bool { return d.Portions[i].Sends+slack < last })
 	return all
 }
 
-// transferOf returns Choice.Transfer, which the busiest link determines. The amounts are in gradients.
-func (s Step) transferOf(c Choice, isEarly func(int) bool) (longest protocol.Duration) {
-	bytes := float64(s.Gradient.Bytes(c.Bits))
-	unsent := func(i int) float64 { return oneIf(c.Counts[i] > 0 && !isEarly(i)) }
-	var terms, owners float64
-	for i := range s.Peers {
-		terms += unsent(i)
-		owners += oneIf(c.Sums[i])
+func (s Step) copies(bits gradient.Bits) protocol.Duration {
+	perValue := valueCost
+	if bits == gradient.Squares {
+		perValue += rootCost
 	}
+	size, bytes := float64(s.Gradient.Size), float64(s.Gradient.Bytes(bits))
+	return protocol.Second.Times(float64(perValue*size) + float64(byteCost*bytes))
+}
+
+// withoutOverlap is for a code that is wider than necessary. That must be cheap even if it is not hidden, because its
+// bytes compete with the backward pass for the host's cores and memory.
+func (d Division) withoutOverlap() Division {
+	d.Portions = slices.Clone(d.Portions)
+	for i, p := range d.Portions {
+		d.Portions[i].Sends = p.Time
+	}
+	return d
+}
+
+func (d Division) lastToSend() protocol.Duration { return slices.MaxFunc(d.Portions, bySends).Sends }
+
+func bySends(a, b Portion) int { return cmp.Compare(a.Sends, b.Sends) }
+
+// transferOf returns Choice.Transfer, which the busiest link determines. A link cannot finish before it has carried all
+// that becomes available from some moment on. Sums do when the last trainer begins to send. Amounts are in gradients.
+func (s Step) transferOf(c Choice) protocol.Duration {
+	bytes, last := float64(s.Gradient.Bytes(c.Bits)), c.lastToSend()
+	var owners float64
+	for _, sums := range c.Sums {
+		owners += oneIf(sums)
+	}
+	terms := slices.DeleteFunc(slices.SortedFunc(slices.Values(c.Portions), bySends), Portion.isEmpty)
+	end := c.Compute()
 	for i, p := range s.Peers {
-		slice := oneIf(c.Sums[i]) / owners
-		sent := float64(unsent(i)*(1-slice)) + float64(slice*float64(len(s.Peers)-1))
-		received := float64(slice*(terms-unsent(i))) + 1 - slice
-		longest = max(longest, transfer(sent*bytes, p.Up), transfer(received*bytes, p.Down))
+		own, slice := c.Portions[i], oneIf(c.Sums[i])/owners
+		sums := float64(slice * float64(len(s.Peers)-1))
+		end = max(end, last+transfer(sums*bytes, p.Up))
+		if !own.isEmpty() {
+			end = max(end, own.Sends+transfer((1-slice+sums)*bytes, p.Up))
+		}
+		for j, term := range terms {
+			others := float64(len(terms)-j) - oneIf(own.Sends >= term.Sends)
+			end = max(end, term.Sends+transfer((1-slice+float64(slice*others))*bytes, p.Down))
+		}
 	}
-	return longest
+	return end - c.Compute()
 }
 
 func transfer(bytes, rate float64) protocol.Duration {

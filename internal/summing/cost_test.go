@@ -51,11 +51,13 @@ func TestRowsShortenAStepUnlessCallsCostMore(t *testing.T) {
 func TestTheCodeFollowsTheLink(t *testing.T) {
 	testkit.Numerical(t)
 	for _, c := range []struct {
-		rate                 float64
-		minBits, first, last gradient.Bits
-	}{{1e8, 0, 32, 32}, {5e6, 0, 32, 16}, {1e5, 0, 8, 8}, {1e5, 16, 16, 16}} {
+		rate                          float64
+		minBits, offered, first, last gradient.Bits
+	}{{1e8, 0, 4, 32, 32}, {3e6, 0, 4, 32, 8}, {1e5, 0, 4, 4, 4}, {1e5, 0, 0, 8, 8}, {1e5, 16, 4, 16, 16}} {
 		n := newNetwork(t, 1, 2, true)
 		n.setLinks(1<<18, c.rate)
+		n.peers[0].offer.MinBits = gradient.Squares
+		n.peers[1].offer.MinBits = c.offered
 		n.peers[1].self.MinBits = c.minBits
 		n.duration()
 		if got := n.peers[0].bits; got[0] != c.first || got[len(got)-1] != c.last || !slices.Equal(got, n.peers[1].bits) {
@@ -66,7 +68,7 @@ func TestTheCodeFollowsTheLink(t *testing.T) {
 
 func TestAPeerWithASlowLinkSendsLess(t *testing.T) {
 	testkit.Numerical(t)
-	for rate, want := range map[float64]float64{3e7: 1, 4e6: 0} { // in gradients; an equal slice would make that 4/3
+	for rate, want := range map[float64]float64{1.5e7: 1, 4e6: 0} { // in gradients; an equal slice would make that 4/3
 		n := newNetwork(t, 1, 3, true)
 		n.setLinks(1<<19, rate, 1e9)
 		slow := n.peers[0]
@@ -80,6 +82,34 @@ func TestAPeerWithASlowLinkSendsLess(t *testing.T) {
 		if got := float64(slow.sent) / float64(gradients); !(math.Abs(got-want) < 0.1) {
 			t.Errorf("at %v bytes a second, it sends %v gradients in a step", rate, got)
 		}
+	}
+}
+
+func TestATrainerMeasuresHowEarlyItsGradientLeaves(t *testing.T) {
+	for share, want := range map[float64]float64{0: 0, 0.25: 0.25, 0.75: 0.75} {
+		n := newNetwork(t, 1, testParts, true)
+		n.early = func(bytes int) int { return int(share * float64(bytes)) }
+		n.duration()
+		if got := n.peers[0].self.Overlap; math.Abs(got-want) > 0.01 {
+			t.Errorf("%v of the gradient leave half-way, which counts as an overlap of %v", share, got)
+		}
+	}
+}
+
+func TestAPeerThatBeginsDuringTheFillersStillMeasuresTheLink(t *testing.T) {
+	m := New(Config{Self: "a"})
+	m.Step(0, View{Peers: []protocol.Peer{"b"}, Training: true})
+	m.Step(0, Linked{Peer: "b"})
+	m.Step(0, Received{From: "b", Message: Status{Links: &[]ID{m.self.id}}})
+	for i := range minGaps + 1 {
+		now := protocol.Time(protocol.Second / 100 * protocol.Duration(i))
+		if i == minGaps/2 {
+			m.Step(now, Begin{Offer: Offer{Shape: shapeOf(minChunk), MicroBatches: testParts}})
+		}
+		m.Step(now, Received{From: "b", Message: Filler{More: i < minGaps, Data: make([]byte, 1000)}})
+	}
+	if got := m.self.rateFrom(m.link("b")); got != 1e5 {
+		t.Errorf("the link has %v bytes a second", got)
 	}
 }
 

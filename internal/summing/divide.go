@@ -68,9 +68,10 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	}
 	next := 0
 	for i, l := range takers {
-		m.assign(l, Range{First: next, Count: c.Counts[i]})
-		next += c.Counts[i]
-		if c.Counts[i] > 0 && !c.Sums[i] {
+		count := c.Portions[i].Count
+		m.assign(l, Range{First: next, Count: count})
+		next += count
+		if count > 0 && !c.Sums[i] {
 			a.exempt = append(a.exempt, l.id)
 		}
 	}

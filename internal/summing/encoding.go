@@ -109,11 +109,9 @@ func (e envelope) open(payloadSize int) Message {
 	return nil
 }
 
-func checksumOf(chunks ...[]byte) (sum uint32) {
-	for _, chunk := range chunks {
-		sum = crc32.Update(sum, crc32.IEEETable, chunk)
-	}
-	return sum
+// extendChecksum returns the checksum after some further bytes. That of none is 0.
+func extendChecksum(checksum uint32, data []byte) uint32 {
+	return crc32.Update(checksum, crc32.IEEETable, data)
 }
 
 // hash combines numbers. The result is never 0.

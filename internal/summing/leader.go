@@ -35,14 +35,14 @@ func (m *Machine) lead() bool {
 	}
 	plan := *m.self.Plan
 	m.contribute(&plan)
-	sum := m.collect(&plan)
+	sum, checksum := m.collect(&plan)
 	if sum == nil || !m.round.agenda.finished {
 		return false
 	}
 	m.judge(&plan)
 	plan.Order = nil
 	plan.Tasks = nil
-	m.append(record{Entry: &Entry{Parent: m.self.Head, Plan: plan, Checksum: checksumOf(sum...)}, sum: sum})
+	m.append(record{Entry: &Entry{Parent: m.self.Head, Plan: plan, Checksum: checksum}, sum: sum})
 	return true
 }
 

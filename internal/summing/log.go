@@ -136,9 +136,9 @@ func (m *Machine) catchUp(source *link) bool {
 	entry := source.entryAfter(head)
 	isMember := entry != nil && slices.Contains(entry.Plan.Members, m.self.id)
 	if entry != nil {
-		switch sum := m.collect(&entry.Plan); {
+		switch sum, checksum := m.collect(&entry.Plan); {
 		case sum == nil:
-		case checksumOf(sum...) == entry.Checksum:
+		case checksum == entry.Checksum:
 			m.append(record{Entry: entry, sum: sum})
 			m.countAbsence(!isMember && !m.self.Full, 1)
 			return true

@@ -130,6 +130,7 @@ func (m *Machine) extendLog() bool {
 		m.resign()
 		m.cancelCopy()
 		m.contribute(leader.Plan)
+		m.collect(leader.Plan) // the leader's checksum then finds this peer's ready
 		return false
 	}
 	if source := m.source(); source != nil {

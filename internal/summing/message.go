@@ -62,6 +62,8 @@ type Offer struct {
 	Eager        bool   `json:"eager,omitempty"`   // its loop needs a task in every step
 	Repeats      bool   `json:"repeats,omitempty"` // it can take several tasks in a step
 	NoGain       bool   `json:"no_gain,omitempty"` // whole batches would save no time
+
+	MinBits gradient.Bits `json:"min_bits,omitempty"` // the narrowest code that its optimizers bear; 0: gradient.Levels
 }
 
 // Parts returns the length of the Range that is the whole batch: its rows if they are known, or else its micro-batches.
@@ -72,7 +74,8 @@ func (o Offer) layout() protocol.Layout {
 }
 
 func (o Offer) valid() bool {
-	return o.Valid() && int64(o.Size) <= MaxSize && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
+	hasVector := o.Valid() && int64(o.Size) <= MaxSize && (o.MinBits == 0 || o.MinBits.Valid())
+	return hasVector && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
 }
 
 // Valid reports whether all numbers are within their limits.
@@ -174,6 +177,7 @@ type Result struct {
 type Speed struct {
 	Cost      protocol.Cost
 	CallShare float64           // see stepcost.Trainer
+	Overlap   float64           // likewise
 	Whole     protocol.Duration // like Cost.Work, but known to hold for whole micro-batches; 0: not yet
 }
 
@@ -219,7 +223,8 @@ func (s Status) valid() bool {
 	parts := s.Offer.Parts()
 	malformed := func(r Result) bool { return !r.within(parts) || !inTime(r.Work) || !inTime(r.Took) }
 	hasOffer := s.Offer.valid() || s.Offer == Offer{} && s.Phase == Absent
-	hasCosts := s.CallShare >= 0 && s.CallShare <= maxCallShare && s.Sizes.Valid(parts) && s.Usage.valid() &&
+	hasShares := s.CallShare >= 0 && s.CallShare <= maxCallShare && s.Overlap >= 0 && s.Overlap <= 1
+	hasCosts := hasShares && s.Sizes.Valid(parts) && s.Usage.valid() &&
 		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid())
 	return hasOffer && hasCosts && s.Phase >= Absent && s.Phase <= Working && isText(s.Obstacle) &&
 		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
@@ -235,6 +240,14 @@ func isText(text string) bool {
 // follows reports whether the peer would append the sum that follows its head.
 func (s *Status) follows() bool { return s.Phase != Absent && s.Head.Chain != 0 && !s.Full }
 
+// minBits returns the narrowest code that both the peer and its trainer allow.
+func (s *Status) minBits() gradient.Bits {
+	if s.Phase == Absent {
+		return s.MinBits
+	}
+	return max(s.MinBits, cmp.Or(s.Offer.MinBits, gradient.Levels))
+}
+
 func (s *Status) wholeStep() protocol.Duration {
 	if s.Cost.Work == 0 {
 		return 0
@@ -244,7 +257,7 @@ func (s *Status) wholeStep() protocol.Duration {
 
 func (s *Status) trainer() stepcost.Trainer {
 	share := cmp.Or(s.CallShare, stepcost.UsualCallShare)
-	return stepcost.Trainer{Cost: s.Cost, MicroBatches: s.Offer.MicroBatches, CallShare: share}
+	return stepcost.Trainer{Cost: s.Cost, MicroBatches: s.Offer.MicroBatches, CallShare: share, Overlap: s.Overlap}
 }
 
 func items[T any](list *[]T) []T {

@@ -31,6 +31,7 @@ type network struct {
 	peers  []*testPeer
 	pipes  map[[2]*testPeer]*pipe // by sender and receiver
 	sized  bool                   // the parts are rows of unequal length
+	early  func(bytes int) int    // how many of a gradient leave half-way through its task
 }
 
 type action struct {
@@ -64,6 +65,7 @@ type testPeer struct {
 func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 	t.Helper()
 	n := &network{t: t, random: rand.New(rand.NewPCG(seed, 0)), pipes: map[[2]*testPeer]*pipe{}}
+	n.early = n.random.IntN
 	for i := range peers {
 		name := protocol.Peer(fmt.Sprint("p", i))
 		n.peers = append(n.peers, &testPeer{
@@ -231,10 +233,12 @@ func (n *network) obey(p *testPeer, i Instruction) {
 		sum := make([]float32, p.offer.Size)
 		copy(floats.Bytes(sum), p.recode(slices.Concat(i.Sum...), i.Bits, gradient.Exact))
 		p.bits = append(p.bits, i.Bits)
-		if !p.broken && !slices.Equal(sum[:testParts], sum[len(sum)-testParts:]) {
+		counts := sum[len(sum)-testParts:]
+		isRounded := func(coded, count float32) bool { return float32(math.Round(float64(coded))) == count }
+		if !p.broken && !slices.EqualFunc(sum[:testParts], counts, isRounded) {
 			n.t.Errorf("the chunks of step %d at %s are of different sums", p.head.Step, p.name)
 		}
-		copy(p.counts[p.head.Step*testParts:], sum[:testParts])
+		copy(p.counts[p.head.Step*testParts:], counts)
 	case Load:
 		_, _ = binary.Decode(i.State, binary.LittleEndian, p.counts) // the test compares them
 		p.offset = 0
@@ -281,7 +285,7 @@ func (n *network) train(p *testPeer, i Instruction) {
 		values[p.offer.Coded+part] = value
 	}
 	data := p.recode(floats.Bytes(values), gradient.Exact, i.Bits)
-	early := n.random.IntN(len(data))
+	early := n.early(len(data))
 	submit := Submit{Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
 	if p.retracts {
 		n.step(p, Part{Data: make([]byte, len(data)-1)})

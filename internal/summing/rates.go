@@ -70,6 +70,12 @@ func (m *Machine) endSample(l *link) {
 	}
 }
 
+func (m *Machine) dropSamples() {
+	for _, l := range m.links {
+		l.meter = meter{rates: l.meter.rates}
+	}
+}
+
 func (m *Machine) publishRate(l *link) {
 	l.meter.rates = push(l.meter.rates, uint64(max(l.meter.sample.rate(), 1)), timeWindow)
 	var rates []Rate
@@ -96,6 +102,11 @@ func (m *Machine) sendFillers() {
 			l.queue = append(l.queue, slices.Repeat([]Message{Filler{Data: make([]byte, fillerBytes)}}, m.fillers())...)
 		}
 	}
+}
+
+func isFiller(m Message) bool {
+	_, is := m.(Filler)
+	return is
 }
 
 // awaitsRates reports whether the fillers of some peers are under way.
@@ -130,7 +141,7 @@ func (l *link) rateFrom(sender *link) float64 {
 func (m *Machine) minBits() gradient.Bits {
 	bits := gradient.AtLeast(0)
 	for _, l := range m.group {
-		bits = max(bits, l.MinBits)
+		bits = max(bits, l.minBits())
 	}
 	return bits
 }

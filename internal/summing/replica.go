@@ -80,7 +80,8 @@ func (r *Replica) probe() *Probe {
 func (r *Replica) Describe() Begin {
 	b := r.request()
 	b.Probe = r.probe()
-	b.Origin = hash(uint64(checksumOf(floats.Bytes(r.block.Params), floats.Bytes(r.trainer.Moments()))))
+	ofParams := extendChecksum(0, floats.Bytes(r.block.Params))
+	b.Origin = hash(uint64(extendChecksum(ofParams, floats.Bytes(r.trainer.Moments()))))
 	return b
 }
 

@@ -17,10 +17,11 @@ type round struct {
 // attempt is the progress under one choice of terms and members. It may be discarded at any time, because the inboxes
 // hold its inputs and results.
 type attempt struct {
-	vector  uint64
-	shipped map[Range]int // the chunks of this peer's terms that it has sent to the owners
-	summed  int           // it has summed those of the first chunks that it owns
-	sum     [][]byte      // the first chunks, as far as they have arrived
+	vector   uint64
+	shipped  map[Range]int // the chunks of this peer's terms that it has sent to the owners
+	summed   int           // it has summed those of the first chunks that it owns
+	sum      [][]byte      // the first chunks, as far as they have arrived
+	checksum uint32        // of those, so that little of it is left for the end of the round
 }
 
 // chunking cuts a vector into chunks of one size, except for the last.
@@ -146,16 +147,17 @@ func (m *Machine) add(p *Plan, index int) (_ gradient.Vector, isComplete bool) {
 	return m.adder.Add(m.chunks().shape(index), terms, p.Bits), true
 }
 
-// collect returns the sum of a plan once all its chunks have arrived, and otherwise nil.
-func (m *Machine) collect(p *Plan) [][]byte {
+// collect returns the sum of a plan and its checksum once all its chunks have arrived, and otherwise nil.
+func (m *Machine) collect(p *Plan) (sum [][]byte, checksum uint32) {
 	a := m.attemptOf(p)
 	for len(a.sum) < m.chunks().count {
 		key := Key{Step: m.self.Head.Step, Vector: a.vector, Index: len(a.sum)}
 		from := m.find(func(l *link) bool { return l.inbox[key].Bits == p.Bits })
 		if from == nil {
-			return nil
+			return nil, 0
 		}
 		a.sum = append(a.sum, from.inbox[key].Data)
+		a.checksum = extendChecksum(a.checksum, from.inbox[key].Data)
 	}
-	return a.sum
+	return a.sum, a.checksum
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/internal/stepcost"
 )
@@ -16,6 +17,9 @@ type draft struct {
 	chunks [][]byte
 	rest   []byte // the beginning of the next chunk
 	bytes  int    // in all of those
+
+	last protocol.Time // when the last of them arrived
+	held float64       // the sum of the times from their arrival to then
 
 	load    stepcost.Load
 	isWhole bool // the task has whole micro-batches with their padding
@@ -75,7 +79,7 @@ func (m *Machine) beginTask(task Range, p *Plan) {
 	s.Phase = Working
 	s.Doing = task
 
-	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.MinBits)}
+	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.minBits())}
 	batch, grain := m.batchOf(s), s.Offer.Parts()/s.Offer.MicroBatches
 	d := &draft{bits: i.Bits, load: s.trainer().RangeLoad(batch, task.First, task.Count)}
 	if len(p.Order) > 0 {
@@ -113,10 +117,19 @@ func (m *Machine) handlePart(p Part) {
 		*d = draft{bits: d.bits, load: d.load, isWhole: d.isWhole}
 		m.self.Edition++
 	}
-	if d.bytes += len(p.Data); d.bytes < m.self.Offer.Bytes(d.bits) { // else Submit fails
+	if d.arrive(m.now, len(p.Data)); d.bytes < m.self.Offer.Bytes(d.bits) { // else Submit fails
 		d.extend(p.Data, m.chunks())
 	}
 }
+
+func (d *draft) arrive(now protocol.Time, bytes int) {
+	d.held += float64(float64(d.bytes) * float64(now.Sub(d.last)))
+	d.last = now
+	d.bytes += bytes
+}
+
+// span returns the time over which its bytes would have arrived at an even pace, to be as early on average.
+func (d *draft) span() protocol.Duration { return protocol.Duration(2 * d.held / float64(d.bytes)) }
 
 // extend copies only the chunks that have arrived in several parts.
 func (d *draft) extend(data []byte, c chunking) {
@@ -144,10 +157,11 @@ func (m *Machine) handleSubmit(e Submit) {
 		m.forgetState()
 		return
 	}
+	d.arrive(m.now, len(e.Data))
 	d.extend(e.Data, m.chunks())
 	r := Result{Range: s.Doing, Work: min(max(e.Work, 0), maxTime), Faulty: e.Faulty}
 	r.Took = min(max(m.now.Sub(t.timing.instructed), r.Work), maxTime)
-	t.timing.endTask(m.now, timedTask{Load: d.load, work: r.Work}, d.isWhole, s.Offer)
+	t.timing.endTask(m.now, timedTask{Load: d.load, work: r.Work, sending: d.span()}, d.isWhole, s.Offer)
 	s.Speed = t.timing.speed(s.Offer)
 	s.Results = new(append(slices.Clone(items(s.Results)), r))
 	s.Faulty = e.Faulty

@@ -28,7 +28,8 @@ type timing struct {
 
 type timedTask struct {
 	stepcost.Load
-	work protocol.Duration
+	work    protocol.Duration
+	sending protocol.Duration // its gradient, until Submit
 }
 
 const (
@@ -104,6 +105,17 @@ func (t *timing) workOf(task timedTask, callShare float64, o Offer) protocol.Dur
 	return protocol.Duration(max(min(float64(task.work)/share, float64(maxTime)), 1))
 }
 
+// overlap returns stepcost.Trainer.Overlap.
+func (t *timing) overlap(o Offer) float64 {
+	trainer := stepcost.Trainer{MicroBatches: o.MicroBatches, CallShare: t.callShare}
+	var shares []float64
+	for _, task := range t.tasks[len(t.tasks)-t.recent:] {
+		lastCall := task.work.Times(trainer.LastCall(stepcost.Batch{Parts: o.Parts(), Usual: t.usual}, task.Load))
+		shares = append(shares, min(float64(task.sending)/float64(max(lastCall, 1)), 1))
+	}
+	return median(shares)
+}
+
 // isStale reports whether the times may be wrong. The first task of a process often includes its warm-up.
 func (t *timing) isStale(now protocol.Time) bool { return t.recent < 2 || now >= t.staleAt }
 
@@ -115,7 +127,7 @@ func (t *timing) speed(o Offer) Speed {
 		}
 		return median(times)
 	}
-	s := Speed{CallShare: t.callShare}
+	s := Speed{CallShare: t.callShare, Overlap: t.overlap(o)}
 	s.Cost.Work = work(t.tasks[len(t.tasks)-t.recent:])
 	if len(t.fixed) > 1 {
 		s.Cost.Fixed = median(t.fixed)

@@ -95,6 +95,7 @@ func (m *Machine) suspend(obstacle string) {
 	if m.self.Head.Chain != 0 {
 		m.restartLog(Head{})
 		m.dropChunks()
+		m.dropSamples()
 		m.trainer.timing = timing{}
 		m.self.Speed = Speed{}
 	}
@@ -109,11 +110,11 @@ func (m *Machine) forgetState() {
 	}
 }
 
+// dropChunks keeps the fillers and their sample, because peers begin at different times.
 func (m *Machine) dropChunks() {
 	clear(m.self.inbox)
 	for _, l := range m.links {
-		l.queue = nil
-		l.meter = meter{rates: l.meter.rates}
+		l.queue = filter(l.queue, isFiller)
 		clear(l.inbox)
 	}
 }

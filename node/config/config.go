@@ -116,8 +116,8 @@ type Train struct {
 	// tables then compute the schema from all of them. A peer that joins a run in progress does not wait.
 	MinPeers int `yaml:"min_peers,omitempty" jsonschema:"minimum=0,maximum=4096"`
 	// MinBits is the fewest bits with which peers that share batches may send each value of a gradient; 32 demands
-	// exact sums. They use 32, 16 or 8, as their links allow, and the highest setting of any peer applies.
-	MinBits int `yaml:"min_bits,omitempty" jsonschema:"minimum=8,maximum=32"`
+	// exact sums. They use 32, 16, 8 or 4, as their links allow, and the highest setting of any peer applies.
+	MinBits int `yaml:"min_bits,omitempty" jsonschema:"minimum=4,maximum=32"`
 	// EvalEvery is the interval between evaluations on the held-out samples. 0 evaluates only at the end.
 	EvalEvery settings.Duration `yaml:"eval_every,omitempty"`
 }
@@ -242,7 +242,7 @@ func Default() *Config {
 			Topology:    settings.Topology{Graph: "exponential"},
 			ForgetAfter: settings.Duration(time.Minute),
 		},
-		Train:      Train{Train: train, Seed: 1, MinBits: 8, EvalEvery: settings.Duration(5 * time.Second)},
+		Train:      Train{Train: train, Seed: 1, MinBits: 4, EvalEvery: settings.Duration(5 * time.Second)},
 		Worker:     Worker{Kind: KindBuiltin, Restarts: 5},
 		Checkpoint: Checkpoint{Dir: "checkpoints", Every: settings.Duration(10 * time.Second), Keep: 3},
 		Observe: Observe{

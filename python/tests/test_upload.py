@@ -9,7 +9,7 @@ from starling._summing import codes, gradients
 from starling._summing.upload import Upload
 from starling._summing.vector import Vector
 
-ERRORS = {32: 0, 16: 0.003, 8: 0.04}
+ERRORS = {32: 0, 16: 0.003, 8: 0.04, 4: 0.15}
 OVERLAPS = torch.__version__ >= "2.1"
 
 
@@ -65,10 +65,15 @@ def test_an_overflow_survives_every_code(bits, overflow):
     assert not codes.decode(data, bits)[200].isfinite()
 
 
-def test_the_bytes_are_those_of_the_agent():  # vec/levels_test.go has the same
+def test_the_bytes_are_those_of_the_agent():  # the tests of package vec have the same
     values = torch.zeros(codes.BLOCK, dtype=torch.bfloat16)
     values[[0, 1, 3]] = torch.tensor([3, -0.9375, 1.5]).bfloat16()
     assert codes.encode(values, 8).numpy().tobytes().hex().startswith("50387f8e0077")
+    values = torch.zeros(codes.BLOCK)
+    values[[0, 1, 2, 3, 64, 66]] = torch.tensor([49, -10, 0.2, 0.3, -49, 4])
+    data = codes.encode(values, 4)
+    assert data.numpy().tobytes().hex().startswith("803f970d2001")
+    assert codes.decode(data, 4)[[0, 1, 2, 3, 64, 66]].tolist() == [49, -9, 0, 1, -49, 4]
 
 
 CHANGES = {

@@ -1,8 +1,6 @@
 package estimate
 
 import (
-	"slices"
-
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
 	"github.com/starling-ml/starling/internal/gradient"
@@ -32,7 +30,7 @@ func (j Job) forecastShared(gain Forecast) Forecast {
 		c.Copies = 0
 	}
 	step, fastest := turnTime+float64(c.Time())/float64(protocol.Second), min(j.Machines[0].Step, maxStep)
-	f := Forecast{Peers: peers, Interval: 1, Portion: slices.Max(c.Counts) / c.Unit, Bits: int(c.Bits)}
+	f := Forecast{Peers: peers, Interval: 1, Portion: c.Most() / c.Unit, Bits: int(c.Bits)}
 	f.Rows = c.Unit < j.Rows
 	f.Speedup = fastest / step
 	f.Training = float64(j.Steps) * j.Machines[0].Step / f.Speedup
@@ -53,7 +51,9 @@ func (j Job) sharedStep() stepcost.Step {
 	s.Gradient = gradient.Shape{Size: j.Params, Coded: j.Params - j.Params%gradient.Block}
 	s.Batch.Parts = s.Layout.Rows
 	for _, m := range j.Machines {
-		t := stepcost.Trainer{MicroBatches: s.Layout.MicroBatches, CallShare: stepcost.UsualCallShare}
+		t := stepcost.Trainer{
+			MicroBatches: s.Layout.MicroBatches, CallShare: stepcost.UsualCallShare, Overlap: stepcost.UsualOverlap,
+		}
 		t.Work = protocol.Second.Times(min(m.Step, maxStep))
 		s.Peers = append(s.Peers, stepcost.Peer{Trainer: t, Up: m.Rate, Down: m.Rate})
 	}

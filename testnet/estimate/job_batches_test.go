@@ -17,7 +17,7 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 		"equal":             {5e5, 8, equal(4, 0), 2, 4},
 		"three":             {5e5, 8, equal(3, 0), 3, 8.0 / 3},
 		"unequal":           {5e5, 8, []Machine{{Step: 24}, {Step: 8}}, 6, 8.0 / 6},
-		"a second to send":  {4e6, 8, equal(4, 6.3e6), 2, 8.0 / 3},
+		"a second to send":  {4e6, 8, equal(4, 2.13e6), 2, 8.0 / 3},
 		"slow links":        {4e6, 8, equal(4, 3e5), 0, 0},
 		"few micro-batches": {5e5, 2, equal(4, 0), 0, 0},
 		"a large model":     {1e8, 8, equal(4, 0), 2, 8 / 2.8},

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import zlib
 from collections.abc import Callable
 from copy import deepcopy
@@ -13,12 +14,15 @@ from .._checks.watch import sampled
 from .._clock.rates import follows_loss
 from .._devices.settings import assign, is_tensor
 from ..mesh import Mesh
+from . import codes
 
 PROBED_TENSORS = 8
 PROBED_VALUES = 8  # of each
 MIN_TOLERANCE = 1e-4
 SCHEDULED = ("lr", "initial_lr", "momentum", "betas")  # this peer's scheduler sets them as its loop skips ahead
 OF_THE_DEVICE = ("params", "fused", "foreach", "capturable")
+# These optimizers keep their loss with 4 bits. Muon and SGD at a high rate do not.
+ADAM = re.compile(r"(Paged|Fused)?AdamW?(8bit|32bit)?")
 
 
 class Counts:
@@ -65,6 +69,11 @@ class Replica:
         unregistered = self._mesh.session.unregistered
         objects = [*self._followers().values(), *(unregistered.objects() if unregistered else ())]
         return any(hasattr(each, "get_scale") for each in objects)
+
+    def min_bits(self) -> int:
+        """Return the narrowest code that the optimizers are known to bear."""
+        are_adam = {bool(ADAM.fullmatch(type(each).__name__)) for each in self._unwrapped()}
+        return codes.SQUARES if are_adam == {True} else codes.LEVELS
 
     def probe(self) -> dict[str, Any]:
         """Return a sample of the parameters, and the distance from another peer's that rounding explains."""
@@ -113,11 +122,14 @@ class Replica:
         return [*(p.data for p in self.parameters), *map(self._mesh.model.read, self._copied)]
 
     def _optimizers(self) -> list[Any]:
-        """Return the optimizers without accelerate's wrappers, each once, and in the same order at all peers."""
-        inner = (each.optimizer if hasattr(each, "accelerator_state") else each for each in self._all_optimizers())
+        """Return the optimizers, each once, and in the same order at all peers."""
         places = {id(p): i for i, p in enumerate(self.parameters)}
-        distinct = {id(each): each for each in inner}.values()
+        distinct = {id(each): each for each in self._unwrapped()}.values()
         return sorted(distinct, key=lambda each: ([places.get(id(p), -1) for p in _parameters_of(each)], _kind(each)))
+
+    def _unwrapped(self) -> list[Any]:
+        """Return the optimizers without accelerate's wrappers."""
+        return [each.optimizer if hasattr(each, "accelerator_state") else each for each in self._all_optimizers()]
 
     def _followers(self) -> dict[str, Any]:
         """Return the other objects whose state travels. What else a script has registered may be this peer's own."""

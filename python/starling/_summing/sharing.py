@@ -130,8 +130,9 @@ class Sharing:
         """Without a probe, the answer is no sum, and nothing waits for a device."""
         clock = self._session.clock
         course = {"total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
+        coding = {"size": vector.size, "coded": vector.gradients.size, "min_bits": self.replica.min_bits()}
         fields: dict[str, Any] = {
-            "offer": {**batch.layout._asdict(), **course, "size": vector.size, "coded": vector.gradients.size},
+            "offer": {**batch.layout._asdict(), **course, **coding},
             "step": clock.origin + batch.number,
             "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
             "depth": self.replica.counts.depth,

@@ -1,5 +1,6 @@
 """Real peers that share batches end with the weights of one machine."""
 
+import re
 import time
 from functools import partial
 
@@ -275,13 +276,20 @@ def test_peers_with_other_data_say_so_and_train_all_of_theirs(tmp_path):
     assert "the peers' data or their order differ" in (tmp_path / "a/log").read_text()
 
 
-@pytest.mark.parametrize(("bits", "method", "bound"), [(8, "compressed", 0.05), (32, "exact", 1e-5)])
-def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, method, bound):
+@pytest.mark.parametrize(
+    ("bits", "kind", "method", "bound"),
+    [
+        (4, partial(torch.optim.Adam, eps=1), "compressed: .* 4 bits", 0.2),
+        (4, torch.optim.SGD, "compressed: .* 8 bits", 0.05),
+        (32, torch.optim.SGD, "exact", 1e-5),
+    ],
+)
+def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, kind, method, bound):
     def script(_):
         torch.manual_seed(0)
         model, x = nn.Sequential(nn.Linear(600, 600), nn.Tanh(), nn.Linear(600, 300)), torch.randn(3, 2, 8, 600)
         before = parameters_to_vector(model.parameters())
-        optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 1), model)
+        optimizer = starling.wrap(kind(model.parameters(), 1), model)
         for step in map(int, starling.steps(len(x), skip=True)):
             for i in starling.accumulate(2):
                 model(x[step, i]).square().mean().backward()
@@ -293,7 +301,7 @@ def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, m
     lone, log = script(0), (tmp_path / "a/log").read_text()
     assert torch.equal(a, b)
     assert (a - lone).norm() < bound * lone.norm()
-    assert f"method     {method}" in log
+    assert re.search(f"method     {method}", log)
     assert "time       a trained" in log
 
 
