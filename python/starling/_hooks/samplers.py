@@ -1,4 +1,4 @@
-"""Overwrites the seeds in the samplers of a trainer's loader. Their libraries offer no way to change them."""
+"""Overwrites the seeds in the samplers of a loader, and its next indexes. Libraries offer no way to change them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import torch
-from torch.utils.data import RandomSampler
+from torch.utils.data import IterableDataset, RandomSampler, default_collate
 
 from .hook import Hook
 
@@ -15,6 +15,7 @@ SEEDS = Hook(
     "seed the trainer's sampler for this peer",
     "peers with equal seeds may draw equal batches, so use starling.shard",
 )
+INDEXES = Hook("read only this peer's samples", "each peer reads all samples of a shared batch")
 COMMON = "_common_order"  # marks a sampler whose order must not differ between peers
 ADDED = "_added_generator"  # marks a sampler that has its generator from reseed
 
@@ -60,6 +61,25 @@ def start_workers(loader: Any) -> None:
     with SEEDS.guard():
         if inner._iterator is None:
             inner._iterator = inner._get_iterator()
+
+
+def detach_indexes(iterator: Any) -> Iterator[Any] | None:
+    """Return the indexes of a loader's new iterator for read_at, or None unless it reads by index in this process."""
+    if type(iterator).__name__ == "_SingleProcessDataLoaderIter":
+        with INDEXES.guard():
+            return None if isinstance(iterator._dataset, IterableDataset) else iter(iterator._sampler_iter)
+    return None
+
+
+def read_at(iterator: Any, indexes: Any) -> Any:
+    """Return what an iterator would yield for one item of its indexes."""
+    iterator._sampler_iter = iter([indexes])
+    return next(iterator)
+
+
+def stacks(iterator: Any) -> bool:
+    """Report whether an iterator collates its samples as PyTorch does by default."""
+    return getattr(iterator, "_collate_fn", None) is default_collate
 
 
 def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> bool:

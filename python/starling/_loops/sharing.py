@@ -13,6 +13,7 @@ from .._checks.watch import ModuleWatch, is_private
 from .._clock.units import rows_of
 from .._data.sharding import views_of
 from .._hooks import samplers
+from .._summing.deferred import Deferred, resolve
 from .._summing.order import Order, Pass
 from .._summing.step import Layout, Piece, SharedStep, Step
 from ..mesh import Mesh
@@ -65,6 +66,9 @@ def select_rows(item: Any, rows: list[int], size: int) -> Any:
 
 def own_rows(item: Any, piece: Piece) -> Any:
     """Return a piece of a micro-batch, or all rows if they cannot be divided."""
+    if piece.share < 1 and isinstance(item, Deferred) and item.has_rows(piece.of):
+        return item.select(piece.parts).read()
+    item = fresh(resolve(item))
     selected = select_rows(item, list(piece.parts), piece.of) if piece.share < 1 else None
     return item if selected is None else selected
 
@@ -100,10 +104,14 @@ class Reader:
             return self._take_common(begin, step.batch.epoch, first + piece.number, 1)
         if step is not self._step:
             self._step = step
-            self._read = self._take_common(begin, step.batch.epoch, first, step.batch.length)
-        return [own_rows(fresh(item), piece) for item in self._read[piece.number : piece.number + 1]]
+            lazily = self._order.is_repeatable(step.batch.epoch)
+            self._read = self._take_common(begin, step.batch.epoch, first, step.batch.length, lazily)
+        with step.loading():
+            return [own_rows(item, piece) for item in self._read[piece.number : piece.number + 1]]
 
-    def _take_common(self, begin: Callable[[], Iterator[Any]], epoch: int, index: int, count: int) -> list[Any]:
+    def _take_common(
+        self, begin: Callable[[], Iterator[Any]], epoch: int, index: int, count: int, lazily: bool = False
+    ) -> list[Any]:
         length = length_hint(self._loader)
         later, index = divmod(index, length)
         this_pass = self._order.key, epoch + later
@@ -114,9 +122,9 @@ class Reader:
             self._next = 0
         skipped = index - self._next
         self._next = min(index + count, length)
-        taken = self._common.take(skipped, self._next - index)
+        taken = self._common.take(skipped, self._next - index, lazily)
         rest = index + count - length  # a step of starling.accumulate may reach into the next epoch
-        return taken + self._take_common(begin, epoch + later + 1, 0, rest) if rest > 0 else taken
+        return taken + self._take_common(begin, epoch + later + 1, 0, rest, lazily) if rest > 0 else taken
 
     def _begin_own(self, begin: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         mesh = self._mesh

@@ -20,7 +20,7 @@ import torch
 from .._hooks import samplers
 from .._session.generators import Generators, global_states, seed_host, set_global_states
 from ..mesh import Mesh
-from . import portable, signature
+from . import deferred, portable, signature
 
 STATELESS = ("torch.", "accelerate.", "transformers.")  # the modules whose samplers depend only on seeds and the epoch
 
@@ -41,11 +41,12 @@ class Pass:
         self._batches = batches
         self._states = global_states()
 
-    def take(self, skipped: int, count: int) -> list[Any]:
-        """Skip some micro-batches, and return the next ones."""
+    def take(self, skipped: int, count: int, lazily: bool = False) -> list[Any]:
+        """Skip some micro-batches, and return the next ones. With lazily, they may be Deferred."""
+        batches = self._batches if lazily else map(deferred.resolve, self._batches)
         with self._generators.lending():
             set_global_states(self._states)
-            taken = list(islice(self._batches, skipped, skipped + count))
+            taken = list(islice(batches, skipped, skipped + count))
             self._states = global_states()
         return taken
 
@@ -91,7 +92,7 @@ class Order:
             if self._is_persistent:
                 self._seed_workers(epoch)
             samplers.share_order(self._loader, epoch)
-            batches = islice(begin(), None)
+            batches = islice(deferred.defer(begin(), self._generators, f"{self.key} {epoch}"), None)
             batch = list(islice(batches, 1))
             seed_host(f"{self.key} {epoch}")  # for the augmentation
             return Pass(self._generators, chain(batch, batches))
@@ -105,6 +106,10 @@ class Order:
                     indexes = list(islice(chain.from_iterable(self._indexes(epoch)), signature.SAMPLES))
                 self._signatures = {epoch: signature.of_loader(self._loader, indexes)}
         return self._signatures[epoch]
+
+    def is_repeatable(self, epoch: int) -> bool:
+        """Report whether a sample depends only on its index and the global generators, so that others can be skipped."""
+        return signature.is_repeatable(self.signature(epoch))
 
     @property
     def _is_persistent(self) -> bool:

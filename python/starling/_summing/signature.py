@@ -51,6 +51,11 @@ def of(dataset: Any, indexes: list[Any]) -> list[float]:
     return numbers
 
 
+def is_repeatable(numbers: list[float]) -> bool:
+    """Report whether a description has fields, all of which were the same both times."""
+    return len(numbers) > 2 * len(_exactly(0)) and UNKNOWN not in numbers
+
+
 def _exactly(value: Any) -> list[float]:
     """Return numbers that differ by more than the agent's tolerance if the value does."""
     return [1.0 + byte for byte in zlib.crc32(ascii(value).encode()).to_bytes(4, "little")]

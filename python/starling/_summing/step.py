@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 import torch
@@ -165,6 +166,13 @@ class SharedStep(Step):
         self._work += self._work_clock() - self._began
         self._began = None
         self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
+
+    @contextmanager
+    def loading(self) -> Iterator[None]:
+        """Count the time of reading a piece as work. One machine would need it for every piece."""
+        began = time.perf_counter()
+        yield
+        self._work += time.perf_counter() - began
 
     def record(self, piece: Piece, loss: Any) -> None:
         """Add the loss of a piece to those that the peers sum."""

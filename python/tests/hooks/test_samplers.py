@@ -38,3 +38,19 @@ def test_a_sampler_that_hides_its_seed_keeps_its_order():
 
     with warning_of(samplers.SEEDS):
         assert order(Future(), "a") == (False, list(DATA))
+
+
+def test_an_iterator_reads_its_batches_in_any_order():
+    iterator = iter(DataLoader(DATA, 40))
+    with no_warning():
+        first, _, last = samplers.detach_indexes(iterator)
+    assert [samplers.read_at(iterator, each).tolist() for each in (last, first)] == [list(DATA[80:]), list(DATA[:40])]
+    assert samplers.stacks(iterator)
+    assert samplers.detach_indexes(iter(DATA)) is None
+
+
+def test_an_iterator_without_its_indexes_reads_all_samples():
+    iterator = iter(DataLoader(DATA, 40))
+    del iterator._sampler_iter
+    with warning_of(samplers.INDEXES):
+        assert samplers.detach_indexes(iterator) is None
