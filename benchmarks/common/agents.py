@@ -1,4 +1,4 @@
-"""Runs `starling exec` peers on loopback under a memory cap, and measures them. Linux only."""
+"""Runs `starling exec` peers on loopback or in namespaces, under a memory cap, and measures them. Linux only."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks import ROOT
-from benchmarks.common import latency
+from benchmarks.common import latency, namespaces
 
 ENVIRONMENT = {
     **{name: value for name, value in os.environ.items() if not name.startswith("STARLING_")},
@@ -28,6 +28,7 @@ ENVIRONMENT = {
 # For large PyTorch models. glibc would return the gradients' memory after every step, and the page faults cost more
 # than the step.
 KEEP_HEAP = {"MALLOC_MMAP_MAX_": "0", "MALLOC_TRIM_THRESHOLD_": str(1 << 32), "MALLOC_ARENA_MAX": "1"}
+LOOPBACK = "127.0.0.1"
 RESERVE = 500e6  # bytes of available memory below which a run is aborted
 
 
@@ -79,23 +80,39 @@ class Agent:
         folder.mkdir()
         init = [options.binary, "agent", "init", "benchmark", "--port", "0"]
         output = subprocess.check_output(init, cwd=folder, env=ENVIRONMENT, text=True, stderr=subprocess.STDOUT)
-        self._port = socket.create_server(("127.0.0.1", 0))  # reserved until start
-        self._listen = f"/ip4/127.0.0.1/tcp/{self._port.getsockname()[1]}"
-        self.address = self._listen + "/p2p/" + re.findall(r"12D3\w+", output)[0]
-        self._announce: list[str] = []
+        self._port = socket.create_server((LOOPBACK, 0))  # reserved until start
+        self._port_number: int = self._port.getsockname()[1]
+        self._id = re.findall(r"12D3\w+", output)[0]
+        self._host = self._hub = LOOPBACK
+        self._prefix: list[str] = []  # of its command
+        self._announced = ""
+
+    @property
+    def _listen(self) -> str:
+        return f"/ip4/{self._host}/tcp/{self._port_number}"
+
+    @property
+    def address(self) -> str:
+        """Where the other peers reach it."""
+        return f"{self._announced or self._listen}/p2p/{self._id}"
+
+    def move(self, host: int, mbit: float) -> None:
+        """Place it on a host of namespaces.enter, with a limited link."""
+        self._host = namespaces.address(host)
+        self._hub = namespaces.HUB
+        self._prefix = namespaces.limited(host, mbit)
 
     @contextmanager
     def delayed(self, seconds: float) -> Iterator[None]:
         """Make the other peers reach this one with a delay in each direction."""
-        with latency.proxy(self._port.getsockname()[1], seconds) as port:
-            outer = f"/ip4/127.0.0.1/tcp/{port}"
-            self.address = self.address.replace(self._listen, outer)
-            self._announce = [f"network.announce=[{outer}]"]
+        with latency.proxy(self._hub, (self._host, self._port_number), seconds) as port:
+            self._announced = f"/ip4/{self._hub}/tcp/{port}"
             yield
 
     def start(self, script: Sequence[str], others: Sequence[Agent]) -> None:
         """Start the agent, which starts the script. Without one, it waits for a script at its socket."""
-        settings = ["network.discovery.mdns=false", "worker.restarts=0", "train.goal=better", *self._announce]
+        settings = ["network.discovery.mdns=false", "worker.restarts=0", "train.goal=better"]
+        settings += [f"network.announce=[{self._announced}]"] if self._announced else []
         settings += ["observe.events.file=events", "observe.events.level=step", *self._options.set]
         settings += [] if script else ["worker.kind=attach"]
         command = [self._options.binary, "exec" if script else "up", "--listen", self._listen, "--http", ""]
@@ -103,7 +120,7 @@ class Agent:
         cap = int(self._options.memory * 1e9 / (1 + len(others)))
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
         cap = cap if hard == resource.RLIM_INFINITY else min(cap, hard)
-        capped = ["sh", "-c", f'ulimit -d {cap // 1024} && exec "$@"', "sh", *command, "--", *script]
+        capped = [*self._prefix, "sh", "-c", f'ulimit -d {cap // 1024} && exec "$@"', "sh", *command, "--", *script]
         self._port.close()
         self._deadline = time.monotonic() + self._options.timeout
         with (self.folder / "log").open("w") as log:
@@ -143,10 +160,17 @@ class Agent:
 
 
 @contextmanager
-def start(options: argparse.Namespace, scripts: Sequence[Sequence[str]], delay: float = 0) -> Iterator[list[Agent]]:
-    """Start one peer for each script, all at once, in a temporary directory. delay is in seconds, each way."""
+def start(
+    options: argparse.Namespace, scripts: Sequence[Sequence[str]], delay: float = 0, mbit: float = 0
+) -> Iterator[list[Agent]]:
+    """Start one peer for each script, all at once, in a temporary directory.
+
+    delay is in seconds, each way. With mbit, each peer is on a host of namespaces.enter.
+    """
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         agents = [Agent(Path(folder, str(i)), options) for i in range(len(scripts))]
+        for host, agent in enumerate(agents if mbit else ()):
+            agent.move(host, mbit)
         for agent in agents if delay else ():
             stack.enter_context(agent.delayed(delay))
         for agent, script in zip(agents, scripts):

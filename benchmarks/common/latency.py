@@ -1,4 +1,4 @@
-"""Delays TCP connections on loopback, which needs neither privileges nor the kernel's netem."""
+"""Delays TCP connections, which needs neither privileges nor the kernel's netem."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ def _carry(source: socket.socket, target: socket.socket, seconds: float) -> None
 
 
 @contextmanager
-def proxy(port: int, seconds: float) -> Iterator[int]:
-    """Yield a port that leads to another, with a delay in each direction."""
+def proxy(at: str, target: tuple[str, int], seconds: float) -> Iterator[int]:
+    """Yield a port at an address that leads to another, with a delay in each direction."""
 
     class Handler(socketserver.BaseRequestHandler):
         def handle(self) -> None:
-            with suppress(OSError), socket.create_connection(("127.0.0.1", port)) as inner:
+            with suppress(OSError), socket.create_connection(target) as inner:
                 threading.Thread(target=_carry, args=(self.request, inner, seconds), daemon=True).start()
                 _carry(inner, self.request, seconds)
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+    with socketserver.ThreadingTCPServer((at, 0), Handler) as server:
         server.daemon_threads = True
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:

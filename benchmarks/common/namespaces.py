@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 
 DEVICE = "wire"
+HUB = "10.0.0.254"  # the address of the process that has entered, whose own link has no limit
 _ENTERED = "BENCHMARK_HAS_NAMESPACES"
 
 
@@ -18,6 +19,7 @@ def enter(module: str, hosts: int, before: Callable[[], None] = lambda: None) ->
         again = ["unshare", "--map-root-user", "--net", "--mount", sys.executable, "-m", module, *sys.argv[1:]]
         os.execvpe("unshare", again, {**os.environ, _ENTERED: "1"})
     _configure("mount -t tmpfs none /run", "ip link set lo up", "ip link add hub up type bridge")
+    _configure(f"ip address add {HUB}/24 dev hub")
     for host in range(hosts):
         _configure(
             f"ip netns add n{host}",
@@ -32,9 +34,12 @@ def address(host: int) -> str:
     return f"10.0.0.{host + 1}"
 
 
-def limited(host: int, mbit: float) -> list[str]:
-    """Limit the uplink of a host, and return the prefix of a command that runs there."""
-    _configure(f"tc -n n{host} qdisc replace dev {DEVICE} root tbf rate {mbit:g}mbit burst 256k latency 100ms")
+def limited(host: int, mbit: float, downlink: bool = True) -> list[str]:
+    """Limit a host's uplink and by default its downlink, and return the prefix of a command that runs there."""
+    bucket = f"root tbf rate {mbit:g}mbit burst 256k latency 100ms"
+    _configure(f"tc -n n{host} qdisc replace dev {DEVICE} {bucket}")
+    if downlink:
+        _configure(f"tc qdisc replace dev v{host} {bucket}")
     return ["ip", "netns", "exec", f"n{host}"]
 
 

@@ -4,10 +4,10 @@ make build && python3 -m benchmarks.typical
 
 The job trains 38 million adapter weights on four micro-batches of two rows of unequal length. Sleeps stretch each call
 of the model in proportion to its padded tokens, so that a step takes 7.6 s on one machine. That machine's time is the
-sum of those paces alone. The peers' time is from their first call to their final model. Runs that have a file in
---results are not repeated; use a new folder for a new build.
+sum of those paces alone. The peers' time is from their first call to their final model, and includes the pause for
+Starling's last checkpoint. Runs that have a file in --results are not repeated; use a new folder for a new build.
 
-Starling's agents limit their own links. DDP's ranks are behind token buckets of the kernel, and have no delay.
+Limited links are token buckets of the kernel, in both directions. Only Starling's have the delay, which a proxy adds.
 Needs Linux, Go, iproute2, transformers and peft. Leave the machine idle.
 """
 
@@ -16,6 +16,7 @@ from __future__ import annotations
 import argparse
 import itertools
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -34,6 +35,7 @@ from benchmarks.typical.plan import ARMS, MICRO_BATCHES, SYSTEMS, Arm, Job
 Run = list[dict[str, Any]]  # the results of its scripts
 COLUMNS = {
     "sooner": "{:.2f}x",
+    "until the last step": "{:.2f}x",
     "loss minus one machine's": "{:+.4f}",
     "tokens, of one machine's": "{:.0%}",
     "processor of all scripts in a step": "{:.2f} s",
@@ -75,8 +77,9 @@ def run_ddp(job: Job, arm: Arm, options: argparse.Namespace) -> Run:
 
 def run_starling(job: Job, arm: Arm, options: argparse.Namespace) -> Run:
     scripts = [script(job._replace(speed=speed)) for speed in arm.speeds]
-    settings = ["train.goal=sooner", f"train.min_peers={len(scripts)}", *agents.link_limits(arm.mbit), *options.set]
-    with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts, arm.delay) as peers:
+    settings = ["train.goal=sooner", f"train.min_peers={len(scripts)}", *options.set]
+    options = argparse.Namespace(**{**vars(options), "set": settings})
+    with agents.start(options, scripts, arm.delay, arm.mbit) as peers:
         agents.watch(peers, interval=0.2)
         return [{**json.loads((peer.folder / "result.json").read_text()), "agent": peer.peak} for peer in peers]
 
@@ -93,9 +96,10 @@ def measure(name: str, system: str, seed: int, options: argparse.Namespace) -> l
     job = job._replace(fixed=ARMS[name].fixed, system=system)
     run = partial(run_starling if system == "starling" else run_ddp, job, ARMS[name], options)
     peers = stored(options.results, [*job, name, *options.set], run)
-    seconds = max(peer["ended"] for peer in peers) - min(peer["began"] for peer in peers)
+    whole, began = sum(map(job.seconds, alone["sizes"])), min(peer["began"] for peer in peers)
     return [
-        sum(map(job.seconds, alone["sizes"])) / seconds,
+        whole / (max(peer["ended"] for peer in peers) - began),
+        whole / (max(peer["steps"][-1] for peer in peers) - began),
         peers[0]["loss"] - alone["loss"],
         sum(sum(peer["sizes"]) for peer in peers) / sum(alone["sizes"]),
         *map(sum, zip(*(peer["processor"] for peer in peers))),
@@ -106,8 +110,9 @@ def measure(name: str, system: str, seed: int, options: argparse.Namespace) -> l
 
 def download_model() -> None:
     """Fill the cache, because the namespaces reach no other network."""
-    fetch = "from benchmarks.typical.job import load; load(0, 1)"
-    subprocess.run([sys.executable, "-c", fetch], env=agents.ENVIRONMENT, check=True)
+    if not os.environ.get("HF_HUB_OFFLINE"):
+        fetch = "from benchmarks.typical.job import load; load(0, 1)"
+        subprocess.run([sys.executable, "-c", fetch], env=agents.ENVIRONMENT, check=True)
 
 
 def main() -> None:
@@ -122,10 +127,8 @@ def main() -> None:
     parser.add_argument("--results", type=Path, default=ROOT / "bin/typical", help="default: bin/typical")
     agents.add_options(parser)
     options = parser.parse_args()
-    if options.systems != ["starling"]:
-        namespaces.enter("benchmarks.typical", MICRO_BATCHES, before=download_model)
-        agents.ENVIRONMENT["HF_HUB_OFFLINE"] = "1"
-    agents.ENVIRONMENT.update(agents.KEEP_HEAP)
+    namespaces.enter("benchmarks.typical", MICRO_BATCHES, before=download_model)
+    agents.ENVIRONMENT.update(agents.KEEP_HEAP, HF_HUB_OFFLINE="1")
     options.results.mkdir(parents=True, exist_ok=True)
     print("| peers | system |", " | ".join(COLUMNS), "|\n" + "|---" * (2 + len(COLUMNS)) + "|")
     for name, system in itertools.product(options.arms, options.systems):

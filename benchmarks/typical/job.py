@@ -100,12 +100,14 @@ class Compression(transformers.TrainerCallback):
 
 
 class Usage(transformers.TrainerCallback):
-    """Records the processor time of this process and of its parent after each step."""
+    """Records when each step ends, and the processor time of this process and of its parent."""
 
     def __init__(self) -> None:
+        self.ends: list[float] = []
         self.seconds: list[tuple[float, float]] = []
 
     def on_step_end(self, *_: Any, **__: Any) -> None:
+        self.ends.append(time.monotonic())
         user, system = Path(f"/proc/{os.getppid()}/stat").read_text().rpartition(")")[2].split()[11:13]
         self.seconds.append((time.process_time(), (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")))
 
@@ -142,6 +144,7 @@ def main(job: Job) -> None:
     result = {
         "began": pacer.starts[0],
         "ended": time.monotonic(),
+        "steps": usage.ends,
         "sizes": pacer.sizes,
         "processor": usage.per_step(),
         "memory": 1024 * resource.getrusage(resource.RUSAGE_SELF).ru_maxrss,
