@@ -2,9 +2,9 @@
 
 make build && python3 -m benchmarks.race
 
-Nothing is paced, and each process has one thread. The job trains adapters of rank 16 for pythia-14m on the docstrings of
-Python's library, for 40 steps of eight micro-batches with two rows. Runs that have a file in --results are not repeated;
-use a new folder for a new build.
+Nothing is paced, and each process has one thread. The job trains adapters of rank 16 for pythia-14m on the docstrings
+of Python's library, for 40 steps of eight micro-batches with two rows. Runs that have a file in --results are not
+repeated; use a new folder for a new build.
 
 Needs Linux, Go, trl and peft. Leave the machine idle.
 """

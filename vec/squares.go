@@ -47,8 +47,8 @@ func unitOf(block *[LevelBlock]float32) uint16 {
 	return toBF16(max(math.Float32frombits(peak)/topSquare, minUnit))
 }
 
-// nearestRoots holds the four bits for each number of quarter units, and then for each negative one. The values half-way
-// between two roots are whole quarters.
+// nearestRoots holds the four bits for each number of quarter units, and then for each negative one. The values
+// half-way between two roots are whole quarters.
 var nearestRoots = func() (roots [2][256]byte) {
 	for quarters := range roots[0] {
 		root := byte(math.Sqrt(float64(quarters))+1) / 2

@@ -29,7 +29,8 @@ def measure(system: str, mbit: float, pace: float) -> float:
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         ranks = []
         for rank in range(PEERS):
-            command = [*namespaces.limited(rank, mbit, downlink=False), sys.executable, "-m", "benchmarks.collectives.rank"]
+            host = namespaces.limited(rank, mbit, downlink=False)
+            command = [*host, sys.executable, "-m", "benchmarks.collectives.rank"]
             command += [system, str(pace), str(steps), folder, str(rank)]
             ranks.append(stack.enter_context(subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)))
             stack.callback(ranks[-1].kill)

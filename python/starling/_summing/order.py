@@ -108,7 +108,7 @@ class Order:
         return self._signatures[epoch]
 
     def is_repeatable(self, epoch: int) -> bool:
-        """Report whether a sample depends only on its index and the global generators, so that others can be skipped."""
+        """Report whether a sample depends only on its index and the global generators, and not on earlier reads."""
         return signature.is_repeatable(self.signature(epoch))
 
     @property
