@@ -48,6 +48,17 @@ func TestRowsShortenAStepUnlessCallsCostMore(t *testing.T) {
 	}
 }
 
+func TestABackupThatWasNotNeededStillTrainsInTheNextStep(t *testing.T) {
+	n := newNetwork(t, 1, 2, true)
+	n.setLinks(minChunk, 1e9)
+	late, backup := n.peers[0], n.peers[1]
+	n.after(protocol.Second, func() { late.delay = 6 * partTime })
+	n.duration()
+	if got := backup.actions[Train]; got != testSteps+1 {
+		t.Errorf("it has had %d tasks in %d steps", got, testSteps)
+	}
+}
+
 func TestTheCodeFollowsTheLink(t *testing.T) {
 	testkit.Numerical(t)
 	for _, c := range []struct {

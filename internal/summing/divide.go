@@ -16,7 +16,7 @@ import (
 const untimedWork = 10 * protocol.Second
 
 // trainersOf returns the speeds of some peers, and whether any has timed a task. The others count as the slowest.
-func trainersOf(peers []*link) (trainers []stepcost.Trainer, isTimed bool) {
+func (m *Machine) trainersOf(peers []*link) (trainers []stepcost.Trainer, isTimed bool) {
 	var slowest protocol.Duration
 	for _, l := range peers {
 		slowest = max(slowest, l.Cost.Work)
@@ -24,6 +24,9 @@ func trainersOf(peers []*link) (trainers []stepcost.Trainer, isTimed bool) {
 	for _, l := range peers {
 		t := l.trainer()
 		t.Work = cmp.Or(t.Work, slowest, untimedWork)
+		if l.At != m.self.Head && l.isBackup() { // it must first finish a task that the last sum has not needed
+			t.Fixed += t.Work.Times(float64(l.Doing.Count) / float64(l.Offer.Parts()))
+		}
 		trainers = append(trainers, t)
 	}
 	return trainers, slowest > 0
@@ -45,7 +48,7 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	first := int(m.self.Head.Step % uint64(len(takers))) // so that each script sees every index of a micro-batch
 	takers = slices.Concat(takers[first:], takers[:first])
 	step := stepcost.Step{Batch: b, Layout: m.nextLayout(members), Gradient: m.self.Offer.Shape, MinBits: m.minBits()}
-	trainers, isTimed := trainersOf(takers)
+	trainers, isTimed := m.trainersOf(takers)
 	for i, l := range takers {
 		up, down := m.ratesOf(l)
 		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down})
@@ -83,11 +86,11 @@ func (m *Machine) repair(r Range, takers []*link, pending []Task) {
 	if r.Count%unit != 0 { // an earlier leader had another
 		unit = r.Count
 	}
-	trainers, _ := trainersOf(takers)
+	trainers, _ := m.trainersOf(takers)
 	costs := make([]protocol.Cost, len(takers))
 	for i, l := range takers {
 		work := trainers[i].Work
-		costs[i] = protocol.Cost{Fixed: l.Cost.Fixed, Work: work.Times(float64(r.Count) / parts)}
+		costs[i] = protocol.Cost{Fixed: trainers[i].Fixed, Work: work.Times(float64(r.Count) / parts)}
 		for _, t := range filter(pending, func(t Task) bool { return t.Peer == l.id }) {
 			costs[i].Fixed += work.Times(float64(t.Count) / parts)
 		}

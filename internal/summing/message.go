@@ -240,6 +240,9 @@ func isText(text string) bool {
 // follows reports whether the peer would append the sum that follows its head.
 func (s *Status) follows() bool { return s.Phase != Absent && s.Head.Chain != 0 && !s.Full }
 
+// isBackup reports whether the trainer has finished a task in its step, and works on that of a late peer.
+func (s *Status) isBackup() bool { return s.Phase == Working && s.Results != nil }
+
 // minBits returns the narrowest code that both the peer and its trainer allow.
 func (s *Status) minBits() gradient.Bits {
 	if s.Phase == Absent {

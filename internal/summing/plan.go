@@ -200,7 +200,7 @@ func hasTask(tasks []Task, l *link) bool {
 func (m *Machine) takers(s survey) []*link {
 	last := m.self.Last
 	all := filter(s.sound, func(l *link) bool {
-		isReady := l.At == m.self.Head || last != nil && l.At == last.Parent && l.Phase == Waiting
+		isReady := l.At == m.self.Head || last != nil && l.At == last.Parent && (l.Phase == Waiting || l.isBackup())
 		isBooked := m.isSpent(l) || !l.Offer.Repeats && hasTask(s.pending, l)
 		return isReady && !isBooked && !hasTask(s.late, l)
 	})
