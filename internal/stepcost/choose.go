@@ -53,14 +53,14 @@ const (
 
 // Choose returns the widest code that makes the step nearly as short as any, with the best peers and division for it.
 func (s Step) Choose() Choice {
-	grain := s.Batch.Parts / s.Layout.MicroBatches
+	grain, rates := s.Batch.Parts/s.Layout.MicroBatches, s.rateClasses()
 	if !s.Layout.Splits || grain == 1 || s.Batch.Parts > protocol.MaxMicroBatches {
-		return widest(s.byWidth(grain))
+		return widest(s.byWidth(grain, rates))
 	}
-	best := s.byWidth(1)
+	best := s.byWidth(1, rates)
 	// Nothing but rows would occupy the other peers of a single micro-batch, or measure whether its rows pay.
 	if s.Layout.MicroBatches > 1 {
-		for i, whole := range s.byWidth(grain) {
+		for i, whole := range s.byWidth(grain, rates) {
 			if saved := whole.Time() - best[i].Time(); saved <= best[i].Compute().Times(rowsMargin-1) {
 				best[i] = whole
 			}
@@ -69,17 +69,19 @@ func (s Step) Choose() Choice {
 	return widest(best)
 }
 
-// byWidth returns the shortest step for each code, from the widest. Each keeps unit parts together.
-func (s Step) byWidth(unit int) (best []Choice) {
-	rates := s.rateClasses()
+// byWidth returns the shortest step for each allowed code, from the widest. Each keeps unit parts together.
+func (s Step) byWidth(unit int, rates []float64) (best []Choice) {
 	var divisions []Division
 	for _, least := range rates {
 		divisions = append(divisions, s.divideAmong(least, unit))
 	}
 	for _, bits := range gradient.Widths() {
+		if bits < s.MinBits {
+			break
+		}
 		var all []Choice
 		for i, d := range divisions {
-			all = append(all, s.exchanges(d, rates[i:], max(bits, s.MinBits))...)
+			all = append(all, s.exchange(d, rates[i:], bits))
 		}
 		best = append(best, slices.MinFunc(all, byTime))
 	}

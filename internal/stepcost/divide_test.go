@@ -113,6 +113,19 @@ func TestTheLastCallHidesAPartOfTheTransfer(t *testing.T) {
 	}
 }
 
+func TestIdlePeersKeepEveryLinkBelowTwoGradients(t *testing.T) {
+	for peers, want := range map[int]float64{4: 1.5, 5: 1.6, 8: 1.75, 16: 1.25, 64: 1.05} {
+		s := typicalStep(1, 100, 0)
+		s.Batch.Sizes, s.Layout.Splits = nil, false
+		s.Peers = slices.Repeat(s.Peers[:1], peers)
+		c := s.Choose()
+		gradients := float64(c.Transfer) / float64(transfer(float64(s.Gradient.Bytes(c.Bits)), s.Peers[0].Up))
+		if math.Abs(gradients-want) > 0.01 {
+			t.Errorf("with %d peers, the busiest link carries %v gradients", peers, gradients)
+		}
+	}
+}
+
 func TestASlowLinkFavoursOneLongCall(t *testing.T) {
 	byRows := map[float64]int{}
 	for seed := range uint64(20) {

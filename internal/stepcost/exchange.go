@@ -11,34 +11,50 @@ import (
 const (
 	// These give Choice.Copies in seconds. They are about half of the processor time that benchmarks.typical reports,
 	// because the rest overlaps with the backward pass or with the transfer.
-	valueCost, byteCost, rootCost = 4e-9, 4e-9, 6e-9
+	valueCost, byteCost = 4e-9, 4e-9
+	// rootCost is what the square roots of gradient.Squares add for each value, as timed on a CPU.
+	rootCost = 6e-9
 	// forever bounds the seconds of a transfer.
 	forever = 1e6
 )
 
-// exchanges completes a division in several ways. The slices go to the peers with a portion whose links reach one of
-// the rates, or to those that begin to send well before the last one does.
-func (s Step) exchanges(d Division, rates []float64, bits gradient.Bits) (all []Choice) {
+// exchange completes a division with the best owners of the slices. Those are the peers with a portion whose links
+// reach one of the rates, or those that begin to send well before the last one does. Idle peers become owners only if
+// that clearly shortens the step, because all peers wait for an owner that freezes.
+func (s Step) exchange(d Division, rates []float64, bits gradient.Bits) Choice {
 	if bits > max(gradient.Levels, s.MinBits) {
 		d = d.withoutOverlap()
 	}
-	copies := s.copies(bits)
-	add := func(sums func(i int) bool) {
-		c := Choice{Division: d, Bits: bits, Copies: copies}
+	works := func(i int) bool { return !d.Portions[i].isEmpty() }
+	last := d.lastToSend()
+	var ofWorkers, withIdle []func(i int) bool
+	for _, least := range rates {
+		isFit := func(i int) bool { return s.Peers[i].rate() >= least && !s.Peers[i].Busy }
+		ofWorkers = append(ofWorkers, func(i int) bool { return isFit(i) && works(i) })
+		withIdle = append(withIdle, isFit, func(i int) bool { return isFit(i) && !works(i) })
+	}
+	ofWorkers = append(ofWorkers, func(i int) bool { return works(i) && d.Portions[i].Sends+slack < last })
+	best := s.shortest(d, bits, ofWorkers)
+	if helped := s.shortest(d, bits, withIdle); helped.Time()+slack < best.Time() {
+		return helped
+	}
+	return best
+}
+
+// shortest tries several sets of owners, of which at least one is not empty.
+func (s Step) shortest(d Division, bits gradient.Bits, owners []func(i int) bool) Choice {
+	var all []Choice
+	for _, sums := range owners {
+		c := Choice{Division: d, Bits: bits, Copies: s.copies(bits)}
 		for i := range s.Peers {
-			c.Sums = append(c.Sums, d.Portions[i].Count > 0 && sums(i))
+			c.Sums = append(c.Sums, sums(i))
 		}
 		if slices.Contains(c.Sums, true) {
 			c.Transfer = s.transferOf(c)
 			all = append(all, c)
 		}
 	}
-	for _, least := range rates {
-		add(func(i int) bool { return s.Peers[i].rate() >= least })
-	}
-	last := d.lastToSend()
-	add(func(i int) bool { return d.Portions[i].Sends+slack < last })
-	return all
+	return slices.MinFunc(all, byTime)
 }
 
 func (s Step) copies(bits gradient.Bits) protocol.Duration {
@@ -82,7 +98,7 @@ func (s Step) transferOf(c Choice) protocol.Duration {
 			end = max(end, own.Sends+transfer((1-slice+sums)*bytes, p.Up))
 		}
 		for j, term := range terms {
-			others := float64(len(terms)-j) - oneIf(own.Sends >= term.Sends)
+			others := float64(len(terms)-j) - oneIf(!own.isEmpty() && own.Sends >= term.Sends)
 			end = max(end, term.Sends+transfer((1-slice+float64(slice*others))*bytes, p.Down))
 		}
 	}

@@ -96,6 +96,26 @@ func TestAPeerWithASlowLinkSendsLess(t *testing.T) {
 	}
 }
 
+// withIdlePeers gives each step two micro-batches, and each link a quarter of a second for a gradient.
+func (n *network) withIdlePeers(coded int) {
+	n.setLinks(coded, 16*float64(coded))
+	for _, p := range n.peers {
+		p.offer.MicroBatches, p.offer.Rows = 2, testParts
+		p.self.MinBits = gradient.Exact
+	}
+}
+
+func TestIdlePeersRelieveTheLinksOfTheOthers(t *testing.T) {
+	testkit.Numerical(t)
+	n := newNetwork(t, 1, 6, true)
+	n.withIdlePeers(1 << 18)
+	step := n.duration() / testSteps
+	// Without helpers, two owners would each send three gradients.
+	if step > protocol.Second*3/4 {
+		t.Errorf("a step takes %v", step)
+	}
+}
+
 func TestATrainerMeasuresHowEarlyItsGradientLeaves(t *testing.T) {
 	for share, want := range map[float64]float64{0: 0, 0.25: 0.25, 0.75: 0.75} {
 		n := newNetwork(t, 1, testParts, true)

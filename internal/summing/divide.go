@@ -74,8 +74,11 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 		count := c.Portions[i].Count
 		m.assign(l, Range{First: next, Count: count})
 		next += count
-		if count > 0 && !c.Sums[i] {
+		switch {
+		case count > 0 && !c.Sums[i]:
 			a.exempt = append(a.exempt, l.id)
+		case count == 0 && c.Sums[i]:
+			a.helpers = append(a.helpers, l.id)
 		}
 	}
 }

@@ -3,7 +3,7 @@
 // peer's lifecycle, whose recipe exchanges nothing meanwhile.
 //
 // The peers replicate a log of sums. A leader divides the next batch into tasks (plan.go). Trainers submit their
-// gradients (task.go), and each peer with a task sums a slice of them and sends it to all (round.go). When the
+// gradients (task.go), and each owner sums a slice of them and sends it to all (round.go). When the
 // leader has every slice, it appends the sum to its log, and the others verify and append it too (log.go).
 //
 // There is no quorum, because the survivor of two peers must go on. A partition therefore forks the log. Each fork is a

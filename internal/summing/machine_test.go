@@ -20,8 +20,11 @@ func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			repeats := seed%2 == 0
 			n := newNetwork(t, seed, 2+int(seed/2%4), repeats)
-			if repeats && seed%3 > 0 {
+			switch {
+			case repeats && seed%3 > 0:
 				n.withRows()
+			case repeats && seed%4 > 0:
+				n.withIdlePeers(1 << 16)
 			}
 			n.peers[0].retracts = seed%5 < 2
 			const faults = 5

@@ -122,6 +122,7 @@ type Plan struct {
 	Members  []ID          // who is sent the sum
 	Editions []uint64      // of the members' gradients
 	Exempt   []ID          `json:",omitempty"` // those that sum no slice although they have a term
+	Helpers  []ID          `json:",omitempty"` // those that sum one although they have no term
 	Bits     gradient.Bits // of the sum, and of the gradients that have yet to begin
 }
 
@@ -129,7 +130,7 @@ func (p *Plan) equal(other *Plan) bool {
 	return other != nil && p.Unit == other.Unit && slices.Equal(p.Tasks, other.Tasks) &&
 		slices.Equal(p.Terms, other.Terms) && slices.Equal(p.Members, other.Members) && p.Bits == other.Bits &&
 		slices.Equal(p.Order, other.Order) && slices.Equal(p.Editions, other.Editions) &&
-		slices.Equal(p.Exempt, other.Exempt)
+		slices.Equal(p.Exempt, other.Exempt) && slices.Equal(p.Helpers, other.Helpers)
 }
 
 func (p *Plan) within(parts int) bool {
@@ -141,8 +142,8 @@ func (p *Plan) within(parts int) bool {
 		len(p.Order) == parts && slices.Equal(slices.Sorted(slices.Values(p.Order)), stepcost.Rows(nil, 0, parts))
 	return p.Unit > 0 && p.Unit <= parts && len(p.Members) <= MaxPeers && max(len(p.Tasks), len(p.Terms)) <= maxTasks &&
 		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside) && isOrder &&
-		len(p.Order) <= stepcost.MaxSizedRows && len(p.Editions) == len(p.Members) && len(p.Exempt) <= MaxPeers &&
-		p.Bits.Valid()
+		len(p.Order) <= stepcost.MaxSizedRows && len(p.Editions) == len(p.Members) &&
+		len(p.Exempt)+len(p.Helpers) <= MaxPeers && p.Bits.Valid()
 }
 
 // Entry describes a sum in the log.

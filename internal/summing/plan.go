@@ -12,10 +12,11 @@ import (
 // results that cover the batch exactly once become the terms.
 type agenda struct {
 	opened   protocol.Time
-	unit     int // these four are as in a Plan
+	unit     int // these five are as in a Plan
 	order    []int
 	bits     gradient.Bits
 	exempt   []ID
+	helpers  []ID
 	tasks    []assignment
 	terms    []Task
 	begun    bool              // a trainer has begun the step
@@ -70,7 +71,9 @@ func (m *Machine) plan(members []*link) *Plan {
 		s = m.fillGaps(s, members)
 	}
 	a.finished = containsAll(s.finished, a.terms)
-	p := &Plan{Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Bits: max(a.bits, m.minBits())}
+	p := &Plan{
+		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
+	}
 	for _, t := range a.tasks {
 		if slices.Contains(a.terms, t.Task) || slices.Contains(s.pending, t.Task) || slices.Contains(s.late, t.Task) {
 			p.Tasks = append(p.Tasks, t.Task)

@@ -64,7 +64,7 @@ func (p *Plan) vector(at Head) (h uint64) {
 	for _, t := range p.Terms {
 		h = hash(h, p.term(t, at))
 	}
-	for _, id := range slices.Concat(p.Members, p.Exempt) {
+	for _, id := range slices.Concat(p.Members, p.Exempt, p.Helpers) {
 		h = hash(h, uint64(id))
 	}
 	return hash(h, uint64(p.Bits))
@@ -72,8 +72,11 @@ func (p *Plan) vector(at Head) (h uint64) {
 
 // owners returns the peers that take turns to sum a chunk.
 func (p *Plan) owners() []ID {
-	if fast := filter(p.workers(), func(id ID) bool { return !slices.Contains(p.Exempt, id) }); len(fast) > 0 {
-		return fast
+	isChosen := func(id ID) bool {
+		return slices.Contains(p.Helpers, id) || p.partsOf(id) > 0 && !slices.Contains(p.Exempt, id)
+	}
+	if chosen := filter(p.Members, isChosen); len(chosen) > 0 {
+		return chosen
 	}
 	return p.workers()
 }
@@ -101,12 +104,18 @@ func (m *Machine) attemptOf(p *Plan) *attempt {
 
 // contribute sends this peer's gradients to the owners, and sums the chunks that it owns.
 func (m *Machine) contribute(p *Plan) {
-	owners, head := p.owners(), m.self.Head
-	isCurrent := m.self.At == head && m.self.Edition == p.editionOf(m.self.id) && m.self.Order == orderID(p.Order)
-	if len(owners) == 0 || !isCurrent {
+	if len(p.workers()) == 0 {
 		return
 	}
-	a, chunks := m.attemptOf(p), m.chunks()
+	s, owners := m.self, p.owners()
+	if s.At == s.Head && s.Edition == p.editionOf(s.id) && s.Order == orderID(p.Order) {
+		m.ship(p, owners)
+	}
+	m.sumSlice(p, owners) // a helper's trainer may be anywhere
+}
+
+func (m *Machine) ship(p *Plan, owners []ID) {
+	a, head := m.attemptOf(p), m.self.Head
 	for _, t := range p.Terms {
 		d := m.trainer.gradients[t.Range]
 		if t.Peer != m.self.id || d == nil {
@@ -118,7 +127,10 @@ func (m *Machine) contribute(p *Plan) {
 		}
 		a.shipped[t.Range] = len(d.chunks)
 	}
-	for ; a.summed < chunks.count; a.summed++ {
+}
+
+func (m *Machine) sumSlice(p *Plan, owners []ID) {
+	for a := m.attemptOf(p); a.summed < m.chunks().count; a.summed++ {
 		if owners[a.summed%len(owners)] != m.self.id {
 			continue
 		}
@@ -127,7 +139,7 @@ func (m *Machine) contribute(p *Plan) {
 			return
 		}
 		for _, id := range p.Members {
-			m.offer(m.peer(id), Chunk{Key: Key{Step: head.Step, Vector: a.vector, Index: a.summed}, Values: sum})
+			m.offer(m.peer(id), Chunk{Key: Key{Step: m.self.Head.Step, Vector: a.vector, Index: a.summed}, Values: sum})
 		}
 	}
 }
