@@ -75,7 +75,7 @@ class Images:
 
 
 def differ(a, b):
-    first, second = (signature.of(each, list(range(16))) for each in (a, b))
+    first, second = (signature.of(each, list(range(16))).numbers for each in (a, b))
     return any(x and y and x != pytest.approx(y, rel=1e-3) for x, y in zip(first, second))
 
 

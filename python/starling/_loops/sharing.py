@@ -104,7 +104,7 @@ class Reader:
             return self._take_common(begin, step.batch.epoch, first + piece.number, 1)
         if step is not self._step:
             self._step = step
-            lazily = self._order.is_repeatable(step.batch.epoch)
+            lazily = self._order.describe(step.batch.epoch).is_repeatable
             self._read = self._take_common(begin, step.batch.epoch, first, step.batch.length, lazily)
         with step.loading():
             return [own_rows(item, piece) for item in self._read[piece.number : piece.number + 1]]

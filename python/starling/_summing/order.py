@@ -65,7 +65,7 @@ class Order:
 
     def _set_origin(self, origin: Start) -> None:
         self._origin = self._latest = origin
-        self._signatures: dict[int, list[float]] = {}
+        self._signatures: dict[int, signature.Signature] = {}
         self.key = zlib.crc32(b"".join(portable.encode(self.state_dict())))  # equal at peers with the same order
 
     def state_dict(self) -> dict[str, Any]:
@@ -97,7 +97,7 @@ class Order:
             seed_host(f"{self.key} {epoch}")  # for the augmentation
             return Pass(self._generators, chain(batch, batches))
 
-    def signature(self, epoch: int) -> list[float]:
+    def describe(self, epoch: int) -> signature.Signature:
         """Describe the first samples of an epoch, for a comparison with other peers."""
         if epoch not in self._signatures:
             indexes: list[Any] = []
@@ -106,10 +106,6 @@ class Order:
                     indexes = list(islice(chain.from_iterable(self._indexes(epoch)), signature.SAMPLES))
                 self._signatures = {epoch: signature.of_loader(self._loader, indexes)}
         return self._signatures[epoch]
-
-    def is_repeatable(self, epoch: int) -> bool:
-        """Report whether a sample depends only on its index and the global generators, and not on earlier reads."""
-        return signature.is_repeatable(self.signature(epoch))
 
     @property
     def _is_persistent(self) -> bool:
@@ -122,7 +118,7 @@ class Order:
         while self._latest.epoch < epoch and self._loader is not None:
             last = self._latest
             with self._drawing(last), torch.no_grad():
-                with suppress(Exception):  # as in signature
+                with suppress(Exception):  # as in describe
                     deque(islice(self._indexes(last.epoch), len(self._loader) + 1), maxlen=0)
                 if random.getstate() == last.shared[0]:  # a data set may use what its sampler does not
                     random.seed(random.getrandbits(32))

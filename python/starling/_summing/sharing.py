@@ -140,7 +140,8 @@ class Sharing:
         }
         if probes:
             this_pass = zlib.crc32(f"{self.order.key} {clock.origin} {batch.epoch}".encode())
-            fields["probe"] = {**self.replica.probe(), "data": self.order.signature(batch.epoch), "pass": this_pass}
+            data = self.order.describe(batch.epoch).numbers
+            fields["probe"] = {**self.replica.probe(), "data": data, "pass": this_pass}
             fields["sizes"] = self.sizes(batch)
         if probes and not self._continues:
             fields["origin"] = self.replica.checksum() << 32 | self.order.key | 1

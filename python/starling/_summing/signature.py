@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice, zip_longest
 from numbers import Real
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -21,7 +21,14 @@ VALUES = 1024  # of a field
 UNKNOWN = 0.0
 
 
-def of_loader(loader: Any, indexes: list[Any]) -> list[float]:
+class Signature(NamedTuple):
+    """The description of a data set."""
+
+    numbers: list[float]
+    is_repeatable: bool = False  # its samples have fields, all of which were the same in two reads
+
+
+def of_loader(loader: Any, indexes: list[Any]) -> Signature:
     """Describe the data set of a loader, which may be None.
 
     If workers read it, so does one here. A file that this process opened would be shared by all later workers.
@@ -31,29 +38,25 @@ def of_loader(loader: Any, indexes: list[Any]) -> list[float]:
         with suppress(Exception):  # as below
             options: Any = {"num_workers": 1, "multiprocessing_context": loader.multiprocessing_context}
             tasks: Any = [indexes]
-            (numbers,) = torch.utils.data.DataLoader(tasks, batch_size=None, collate_fn=partial(of, dataset), **options)
-            return list(numbers)
-        return []
+            (result,) = torch.utils.data.DataLoader(tasks, batch_size=None, collate_fn=partial(of, dataset), **options)
+            return Signature(*result)
+        return Signature([])
     return of(dataset, indexes)
 
 
-def of(dataset: Any, indexes: list[Any]) -> list[float]:
+def of(dataset: Any, indexes: list[Any]) -> Signature:
     """Describe the length of a data set, and each field of some samples. It changes the global generators.
 
     The samples are read twice with one seed. A field that differs then has an augmentation that peers cannot repeat.
     """
     numbers: list[float] = []
+    fields: list[float] = []
     with suppress(Exception):  # a data set may be anything, and training must not fail here
         numbers += _exactly(len(dataset))
         numbers += _exactly(np.array(indexes, np.int64).tolist()) if indexes else []
         for first, second in zip(_fields(dataset, indexes), _fields(dataset, indexes)):
-            numbers += _sums(first) if first == second else [UNKNOWN] * 2
-    return numbers
-
-
-def is_repeatable(numbers: list[float]) -> bool:
-    """Report whether a description has fields, all of which were the same both times."""
-    return len(numbers) > 2 * len(_exactly(0)) and UNKNOWN not in numbers
+            fields += _sums(first) if first == second else [UNKNOWN] * 2
+    return Signature(numbers + fields, bool(fields) and UNKNOWN not in fields)
 
 
 def _exactly(value: Any) -> list[float]:
