@@ -30,7 +30,7 @@ from urllib.parse import quote
 
 from benchmarks import ROOT
 from benchmarks.common import agents, files, namespaces
-from benchmarks.typical.plan import ARMS, MICRO_BATCHES, SYSTEMS, Arm, Job
+from benchmarks.typical.plan import ARMS, MICRO_BATCHES, STARLING, SYSTEMS, Arm, Job
 
 Run = list[dict[str, Any]]  # the results of its scripts
 COLUMNS = {
@@ -94,7 +94,7 @@ def measure(name: str, system: str, seed: int, options: argparse.Namespace) -> l
     job = Job(seed, options.steps, options.rank)
     [alone] = stored(options.results, [*job], partial(run_scripts, [script(job)], options.timeout))
     job = job._replace(fixed=ARMS[name].fixed, system=system)
-    run = partial(run_starling if system == "starling" else run_ddp, job, ARMS[name], options)
+    run = partial(run_starling if system in STARLING else run_ddp, job, ARMS[name], options)
     peers = stored(options.results, [*job, name, *options.set], run)
     whole, began = sum(map(job.seconds, alone["sizes"])), min(peer["began"] for peer in peers)
     return [
@@ -132,7 +132,7 @@ def main() -> None:
     options.results.mkdir(parents=True, exist_ok=True)
     print("| peers | system |", " | ".join(COLUMNS), "|\n" + "|---" * (2 + len(COLUMNS)) + "|")
     for name, system in itertools.product(options.arms, options.systems):
-        if system == "starling" or MICRO_BATCHES % len(ARMS[name].speeds) == 0:
+        if system in STARLING or MICRO_BATCHES % len(ARMS[name].speeds) == 0:
             means = map(fmean, zip(*(measure(name, system, seed, options) for seed in options.seeds)))
             print(f"| {name} | {system} |", " | ".join(COLUMNS.values()).format(*means), "|", flush=True)
 

@@ -21,7 +21,7 @@ from torch.nn.utils.rnn import pad_sequence
 from benchmarks.common.files import source_text
 from benchmarks.common.finetune import MODEL
 from benchmarks.links import POWER_RANK
-from benchmarks.typical.plan import MICRO_BATCHES, ROWS, Job
+from benchmarks.typical.plan import MICRO_BATCHES, ROWS, STARLING, Job
 
 # Short rows and a small vocabulary leave the cores to the exchange. The lengths vary as those of real examples do.
 MEDIAN_TOKENS, SPREAD, MAX_TOKENS = 8, 0.4, 24
@@ -138,8 +138,10 @@ def main(job: Job) -> None:
     model, rows, held_out = load(job.seed, job.rank)
     pacer, usage = Pacer(model, rows, job), Usage()
     trainer = transformers.Trainer(model, arguments_of(job), collate, rows, callbacks=[usage])
-    if job.system != "alone":
-        trainer.add_callback(MeshCallback() if job.system == "starling" else Compression(trainer, job.system))
+    if job.system in STARLING:
+        trainer.add_callback(MeshCallback(share_rows=None if job.system == "starling" else False))
+    elif job.system != "alone":
+        trainer.add_callback(Compression(trainer, job.system))
     trainer.train()
     result = {
         "began": pacer.starts[0],

@@ -7,7 +7,8 @@ from typing import NamedTuple
 STEP_SECONDS = 7.6  # on one machine, on average
 MICRO_BATCHES = 4
 ROWS = 2  # in each
-SYSTEMS = ("starling", "ddp", "ddp-fp16", "ddp-powersgd")
+STARLING = ("starling", "starling-whole")  # the second has share_rows=False
+SYSTEMS = (*STARLING, "ddp", "ddp-fp16", "ddp-powersgd")
 
 
 class Job(NamedTuple):
