@@ -98,7 +98,8 @@ def test_a_base_may_be_declared_or_hashed(tmp_path: pathlib.Path) -> None:
 
 @needs_agent
 @pytest.mark.parametrize(
-    ("trained", "frozen", "where"), [(2, 2, "copied"), (2, 4_000_000, "shared"), (5_000_000, 4_000_000, "copied")]
+    ("trained", "frozen", "where"),
+    [(2, 2, "copied"), (2, 4_000_000, "shared"), pytest.param(5_000_000, 4_000_000, "copied", marks=pytest.mark.long)],
 )
 @pytest.mark.slow
 def test_changes_without_gradients_are_saved(trained: int, frozen: int, where: str, tmp_path: pathlib.Path) -> None:

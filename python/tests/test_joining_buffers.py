@@ -34,7 +34,13 @@ def shown(peer, when, names):
 
 
 @pytest.mark.parametrize(
-    ("recipe", "parameters"), [("auto", "shared"), ("dpsgd", "sent"), ("trickle", "shared"), ("trickle", "copied")]
+    ("recipe", "parameters"),
+    [
+        ("auto", "shared"),
+        pytest.param("dpsgd", "sent", marks=pytest.mark.long),
+        pytest.param("trickle", "shared", marks=pytest.mark.long),
+        ("trickle", "copied"),
+    ],
 )
 @pytest.mark.slow
 def test_a_joining_peer_computes_the_same_function(start, recipe, parameters):
@@ -80,7 +86,7 @@ def test_all_ranks_get_a_buffer_that_they_have_in_common(tmp_path):
         (2, "auto", "copied", ["worker.overlap=true"]),
         (2, "trickle", "copied", []),
         (2, "trickle", "shared", ["train.stop.steps=100"]),
-        (4, "auto", "sent", ["train.stop.steps=100", "topology.graph=ring"]),
+        pytest.param(4, "auto", "sent", ["train.stop.steps=100", "topology.graph=ring"], marks=pytest.mark.long),
     ],
 )
 @pytest.mark.slow

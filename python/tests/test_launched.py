@@ -44,6 +44,7 @@ def test_a_script_that_fails_after_its_training_delivers_its_files(tmp_path):
     assert (tmp_path / "history").read_text() == "5" and (tmp_path / "model.safetensors").exists()
 
 
+@pytest.mark.long
 def test_unequal_batches_a_plateau_and_an_unfrozen_layer_give_one_model(tmp_path):
     assert "result     step 160 of 160" in launch(tmp_path, "decides.py batch")
     first, second = results(tmp_path)

@@ -80,6 +80,7 @@ def test_a_failure_ends_all_ranks(tmp_path: pathlib.Path, run: str, message: str
         ("ddp 2 4 freezes-at-the-end", "rank 1 has not closed the mesh, and does not answer"),
     ],
 )
+@pytest.mark.long
 def test_a_stopped_rank_is_named(tmp_path: pathlib.Path, run: str, message: str) -> None:
     output = finish(start(tmp_path / "a", run, "train.recipe=trickle"))
     assert re.search(message, output)

@@ -23,7 +23,7 @@ func (w *workplace) rented(flags string) runCommand { return w.train("--no-boot 
 func (w *workplace) home(host string) string { return filepath.Join(w.bin, "homes", host) }
 
 func TestRunResumesOnOtherHosts(t *testing.T) {
-	testkit.Process(t)
+	testkit.Long(t)
 	w := newWorkplace(t)
 	w.write(w.hold(), "")
 	w.write("train.py", strings.Replace(lineScript, "        x = ",
@@ -71,7 +71,7 @@ func (w *workplace) writeWheel(name string) {
 }
 
 func TestRunPreparesAHost(t *testing.T) {
-	testkit.Process(t)
+	testkit.Long(t)
 	w := newWorkplace(t)
 	python := testkit.Python(t, "numpy", "pip")
 	testkit.WriteProgram(t, w.bin+"/nvidia-smi",

@@ -12,7 +12,7 @@ import (
 
 // The example of a testnet with a script trains, and its report plots the script's figures.
 func TestTestnetTrainsTheExampleScript(t *testing.T) {
-	testkit.Process(t)
+	testkit.Long(t)
 	t.Parallel()
 	program, out := testkit.Python(t, "numpy", "torch"), t.TempDir()
 	run := func(args ...string) string {

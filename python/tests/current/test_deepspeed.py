@@ -118,6 +118,7 @@ def pull_apart(options, peer):
         ("trickle", (1, "zero2 bf16 groups"), (1, "unfused bf16 groups")),
     ],
 )
+@pytest.mark.long
 def test_steps_keep_the_mixes_and_the_model_of_the_run(tmp_path, monkeypatch, recipe, first, second):
     monkeypatch.setenv("STARLING_TRAIN__RECIPE", recipe)
     a, b = Host(tmp_path / "a"), Host(tmp_path / "b")

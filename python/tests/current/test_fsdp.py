@@ -22,6 +22,7 @@ def test_peers_with_different_numbers_of_ranks_average(tmp_path: pathlib.Path) -
     check_average(tmp_path, "trickle", "fsdp 3", "ddp 2")
 
 
+@pytest.mark.long
 def test_a_sharded_base_matches_a_whole_one(tmp_path: pathlib.Path) -> None:
     check_average(tmp_path, "dpsgd", "lora 2", "lora-plain 0")
 

@@ -17,7 +17,7 @@ def command(backend):
         return ["env", f"KERAS_BACKEND={backend}", "JAX_PLATFORMS=cpu", *python(backend, "keras")]
 
 
-@pytest.mark.parametrize("backend", ["jax", "torch"])
+@pytest.mark.parametrize("backend", [pytest.param("jax", marks=pytest.mark.long), "torch"])
 def test_cases(backend):
     cases = pathlib.Path(pytest.__file__).with_name("__main__.py"), pathlib.Path(__file__).with_name("keras_cases.py")
     done = subprocess.run([*command(backend), *cases], capture_output=True, text=True, timeout=PATIENCE, check=False)

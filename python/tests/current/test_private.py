@@ -10,6 +10,7 @@ from pathlib import Path
 
 import numpy as np
 import opacus
+import pytest
 import starling
 import torch
 from attached import running
@@ -30,6 +31,7 @@ def counted(path):
     return sum(steps for *_, steps in json.loads(Path(f"{path}.privacy.json").read_text()))
 
 
+@pytest.mark.long
 def test_the_budget_survives_a_power_cut_and_a_fresh_start(tmp_path):
     rows = tmp_path / "rows.csv"
     script = [*write_rows(rows, 2000), "--steps", 10**6, "--epsilon", 1.5]

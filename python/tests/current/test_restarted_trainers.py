@@ -35,7 +35,7 @@ def test_the_warning_names_the_trainers_own_way_to_resume(tmp_path, monkeypatch,
     assert len(said) == (not resume) and all("the trainer's schedule starts anew: pass" in text for text in said)
 
 
-@pytest.mark.parametrize("recipe", ["auto", "trickle"])
+@pytest.mark.parametrize("recipe", ["auto", pytest.param("trickle", marks=pytest.mark.long)])
 @pytest.mark.parametrize("train", [hugging_face, lightning])
 def test_a_new_run_begins_at_the_trainers_own_checkpoint(tmp_path, train, recipe):
     def script(_):

@@ -74,7 +74,8 @@ def submit(tmp_path):
     return run
 
 
-@pytest.mark.parametrize("devices", [1, pytest.param(2, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("devices", [1, 2])
 def test_each_task_trains_as_if_alone(submit, tmp_path, devices):
     (tmp_path / "lightning_logs").mkdir()  # of a run without Slurm
     output = submit(ROOT / "deploy/slurm/starling.sbatch", "python3", "train.py", str(devices), "1")

@@ -92,6 +92,7 @@ def publish(folder, fate, code=0):
     return hub.commits
 
 
+@pytest.mark.long
 def test_the_next_peer_publishes_when_the_speaker_dies(tmp_path):
     assert publish(tmp_path, "dies") == [{"author": b"peer-2"}]
     assert (tmp_path / "author").read_text() == "peer-2 True"
