@@ -43,7 +43,7 @@ func (c Choice) Time() protocol.Duration { return c.Compute() + c.Transfer + c.C
 const (
 	// A step may take exactMargin times as long to be exact, and widerMargin times for any other wider code. It may
 	// always take slack longer, which is less than its noise.
-	exactMargin, widerMargin = 1.1, 1.01
+	exactMargin, widerMargin = 1.03, 1.01
 	slack                    = protocol.Second / 20
 	// rowsMargin is the factor by which rows must shorten a step. The script was written for whole micro-batches.
 	rowsMargin = 1.05

@@ -64,7 +64,7 @@ func TestTheCodeFollowsTheLink(t *testing.T) {
 	for _, c := range []struct {
 		rate                          float64
 		minBits, offered, first, last gradient.Bits
-	}{{1e8, 0, 4, 32, 32}, {3e6, 0, 4, 32, 8}, {1e5, 0, 4, 4, 4}, {1e5, 0, 0, 8, 8}, {1e5, 16, 4, 16, 16}} {
+	}{{1e8, 0, 4, 32, 32}, {8e6, 0, 4, 32, 8}, {1e5, 0, 4, 4, 4}, {1e5, 0, 0, 8, 8}, {1e5, 16, 4, 16, 16}} {
 		n := newNetwork(t, 1, 2, true)
 		n.setLinks(1<<18, c.rate)
 		n.peers[0].offer.MinBits = gradient.Squares

@@ -34,6 +34,25 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 	}
 }
 
+func TestExactSumsAndIdlePeersCostLittle(t *testing.T) {
+	speedup := func(peers int, mbit float64) float64 {
+		machines := slices.Repeat([]Machine{{Step: 7.6, Rate: mbit * 1e6 / 8}}, peers)
+		all, err := Job{Params: 38e6, Steps: 1000, MicroBatches: 4, Rows: 2, Machines: machines}.Forecasts([]int{peers})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all[0].Speedup
+	}
+	for name, pair := range map[string][2]float64{
+		"a link without a limit": {speedup(2, 1000), speedup(2, 0)},
+		"more peers than rows":   {speedup(8, 1000), speedup(16, 1000)},
+	} {
+		if pair[1] < 0.95*pair[0] {
+			t.Errorf("%s lowers the speed-up from %v to %v", name, pair[0], pair[1])
+		}
+	}
+}
+
 func TestAFasterLinkOrAThirdPeerIsNoSlower(t *testing.T) {
 	for _, rows := range []int{1, 2} {
 		var slower []Forecast
