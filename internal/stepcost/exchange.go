@@ -35,6 +35,9 @@ func (s Step) exchange(d Division, rates []float64, bits gradient.Bits) Choice {
 	}
 	ofWorkers = append(ofWorkers, func(i int) bool { return works(i) && d.Portions[i].Sends+slack < last })
 	best := s.shortest(d, bits, ofWorkers)
+	if !slices.ContainsFunc(d.Portions, Portion.isEmpty) {
+		return best
+	}
 	if helped := s.shortest(d, bits, withIdle); helped.Time()+slack < best.Time() {
 		return helped
 	}

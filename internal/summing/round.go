@@ -70,15 +70,19 @@ func (p *Plan) vector(at Head) (h uint64) {
 	return hash(h, uint64(p.Bits))
 }
 
-// owners returns the peers that take turns to sum a chunk.
+// owners returns the peers that take turns to sum a chunk. There are none while there is nothing to sum.
 func (p *Plan) owners() []ID {
+	workers := p.workers()
+	if len(workers) == 0 {
+		return nil
+	}
 	isChosen := func(id ID) bool {
-		return slices.Contains(p.Helpers, id) || p.partsOf(id) > 0 && !slices.Contains(p.Exempt, id)
+		return slices.Contains(p.Helpers, id) || slices.Contains(workers, id) && !slices.Contains(p.Exempt, id)
 	}
 	if chosen := filter(p.Members, isChosen); len(chosen) > 0 {
 		return chosen
 	}
-	return p.workers()
+	return workers
 }
 
 // workers returns the peers that have terms.
@@ -104,11 +108,12 @@ func (m *Machine) attemptOf(p *Plan) *attempt {
 
 // contribute sends this peer's gradients to the owners, and sums the chunks that it owns.
 func (m *Machine) contribute(p *Plan) {
-	if len(p.workers()) == 0 {
+	s, owners := m.self, p.owners()
+	if len(owners) == 0 {
 		return
 	}
-	s, owners := m.self, p.owners()
-	if s.At == s.Head && s.Edition == p.editionOf(s.id) && s.Order == orderID(p.Order) {
+	isCurrent := s.At == s.Head && s.Edition == p.editionOf(s.id) && s.Order == orderID(p.Order)
+	if isCurrent {
 		m.ship(p, owners)
 	}
 	m.sumSlice(p, owners) // a helper's trainer may be anywhere
