@@ -92,6 +92,9 @@ func (n *Node) advisorySettings() string {
 	if n.model.HalfHash != "" {
 		text += " " + wire.HalfHash(n.model.HalfHash, n.model.IsHalf)
 	}
+	if n.model.PackedHash != "" {
+		text += " " + wire.PackedHash(n.model.PackedHash)
+	}
 	if n.task != nil {
 		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s",
 			n.task.Spec.LR, t.Task.Batch, n.task.Scaling())

@@ -62,7 +62,7 @@ func compareModelSettings(mine, theirs Hello) *Refuse {
 
 func compareModel(mine, theirs Hello) *Refuse {
 	here, there := mine.Signature.Hash(), theirs.Signature.Hash()
-	if here == there {
+	if here == there || differInScales(mine, theirs) {
 		return nil
 	}
 	if refuse := compareWithheld(mine, theirs); refuse != nil {

@@ -41,18 +41,22 @@ func (h Hello) HasHalfHash() bool {
 	return hash != ""
 }
 
-// compareRounded explains two signatures that differ only in frozen values, if just one base is in float16. It reports
-// whether that is the case. The refusal is nil if that base is a copy of the other.
-func compareRounded(mine, theirs Hello) (_ *Refuse, applies bool) {
-	here, halfHere := mine.halfHash()
-	there, halfThere := theirs.halfHash()
-	alike := slices.EqualFunc(mine.Signature, theirs.Signature, func(a, b Tensor) bool {
+// differInFrozenValues reports whether two signatures are equal in all else.
+func differInFrozenValues(mine, theirs Hello) bool {
+	return slices.EqualFunc(mine.Signature, theirs.Signature, func(a, b Tensor) bool {
 		if a.frozen() && b.frozen() {
 			a.DType = b.DType
 		}
 		return a.equal(b)
 	})
-	if halfHere == halfThere || !alike {
+}
+
+// compareRounded explains two signatures that differ only in frozen values, if just one base is in float16. It reports
+// whether that is the case. The refusal is nil if that base is a copy of the other.
+func compareRounded(mine, theirs Hello) (_ *Refuse, applies bool) {
+	here, halfHere := mine.halfHash()
+	there, halfThere := theirs.halfHash()
+	if halfHere == halfThere || !differInFrozenValues(mine, theirs) {
 		return nil, false
 	}
 	if here == there {

@@ -13,6 +13,8 @@ type Identity struct {
 	// HalfHash identifies the float16 copy of the base, whose hashes differ. IsHalf says that the trainer holds that copy.
 	HalfHash string `json:"half_hash,omitempty"`
 	IsHalf   bool   `json:"is_half,omitempty"`
+	// PackedHash identifies a base with double quantisation, without the scales that other GPUs round differently.
+	PackedHash string `json:"packed_hash,omitempty"`
 	// Settings change the meaning of the parameters, like the scale of a LoRA adapter.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Withholds says that the trainer does not average some buffers that its earlier versions averaged.
@@ -62,6 +64,9 @@ func (id Identity) Validate(declared []Spec) error {
 	}
 	if id.HalfHash != "" && !halfPattern.MatchString(id.HalfHash) {
 		return fmt.Errorf("half_hash is %.40q: use 16 lower-case hexadecimal digits", id.HalfHash)
+	}
+	if id.PackedHash != "" && !hashPattern.MatchString(id.PackedHash) {
+		return fmt.Errorf("packed_hash is %.40q: use 32 lower-case hexadecimal digits", id.PackedHash)
 	}
 	if id.Samples > maxSamples {
 		return fmt.Errorf("%d samples: at most %d", id.Samples, uint64(maxSamples))

@@ -86,5 +86,6 @@ def _merge(descriptions: Sequence[dict[str, Any]], split: bool) -> dict[str, Any
         # Rank 0 can describe only its own layers.
         "export": False,
         "half_hash": "",
+        "packed_hash": "",
     }
     return {key: value for key, value in fields.items() if value}

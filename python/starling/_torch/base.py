@@ -14,6 +14,7 @@ from .._agent.spans import views
 
 CHUNK = 1 << 18  # elements that are converted at a time
 STRIDE = 17  # between the elements in the hash of the float16 copy
+SCALE_BINS = 8  # in each factor of two
 MAX_LISTED = 3000  # tensors of a model that fit in a handshake, with long names
 MAX_ELEMENTS = 2**31 - 1
 
@@ -51,9 +52,28 @@ def digest(parts: Iterator[torch.Tensor]) -> str:
 def identify(tensors: Mapping[str, Any], read: Chunks, declared: int) -> dict[str, Any]:
     """Return the fields of attach by which a base and its float16 copy are recognised. It reads each tensor once."""
     half = hashlib.sha256()
-    entries = describe(tensors, lambda t: _sampled(read(t), half.update), declared)
+    entries = _entries(tensors, lambda t: _sampled(read(t), half.update))
     is_half = any(t.dtype == torch.float16 for t in tensors.values())
-    return {"base": entries, "half_hash": half.hexdigest()[:16], "is_half": is_half} if tensors else {}
+    hashes = {"half_hash": half.hexdigest()[:16], "packed_hash": _packed_hash(tensors, entries)}
+    return {"base": _abridged(entries, declared), **hashes, "is_half": is_half} if tensors else {}
+
+
+def _packed_hash(tensors: Mapping[str, Any], entries: list[dict[str, Any]]) -> str:
+    """Hash a base with double quantisation, whose scales are rounded around a mean that differs between GPUs.
+
+    Of those scales it covers only the mean, to about a tenth. The packed values do not depend on them.
+    """
+    states = [getattr(t, "quant_state", None) for t in tensors.values()]
+    if not any(getattr(state, "nested", False) for state in states):
+        return ""
+    sha = hashlib.sha256()
+    for t, state, entry in zip(tensors.values(), states, entries):
+        if getattr(state, "nested", False):
+            scale = round(SCALE_BINS * math.log2(float(state.offset) + 1e-30))  # type: ignore[union-attr]
+            sha.update(t.data.cpu().contiguous().view(torch.uint8).numpy())
+            entry = {**entry, "hash": scale}
+        sha.update(json.dumps(entry).encode())
+    return sha.hexdigest()[:32]
 
 
 def _sampled(parts: Iterator[torch.Tensor], update: Callable[[Any], None]) -> Iterator[torch.Tensor]:
@@ -69,10 +89,16 @@ def _sampled(parts: Iterator[torch.Tensor], update: Callable[[Any], None]) -> It
 
 
 def describe(tensors: Mapping[str, Any], read: Chunks, declared: int) -> list[dict[str, Any]]:
-    """Return the base field of attach. A base that exceeds the limits of a handshake becomes one entry."""
-    entries: list[dict[str, Any]] = [
-        {"name": name, "shape": list(t.shape), "hash": digest(read(t))} for name, t in tensors.items()
-    ]
+    """Return the base field of attach."""
+    return _abridged(_entries(tensors, read), declared)
+
+
+def _entries(tensors: Mapping[str, Any], read: Chunks) -> list[dict[str, Any]]:
+    return [{"name": name, "shape": list(t.shape), "hash": digest(read(t))} for name, t in tensors.items()]
+
+
+def _abridged(entries: list[dict[str, Any]], declared: int) -> list[dict[str, Any]]:
+    """Turn a base that exceeds the limits of a handshake into one entry."""
     fits = declared + len(entries) <= MAX_LISTED and all(math.prod(e["shape"]) <= MAX_ELEMENTS for e in entries)
     if fits or not entries:
         return entries
