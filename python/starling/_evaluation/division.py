@@ -1,7 +1,8 @@
 """Passes the results of evaluated batches between the peers, as notes.
 
 No peer waits. Of each window of batches it computes its own first, and then those whose results have not arrived. A
-peer that comes late finds the results of the others, and so catches up with them.
+peer that comes late finds the results of the others, and so catches up with them. Every peer computes the first batch,
+which shows whether the script writes its predictions to a file.
 
 A result may hold labels and predictions. It is encrypted with a hash of the data, so only a peer with the same data can
 read it.
@@ -21,6 +22,7 @@ import numpy as np
 from .._agent import board
 from .._checks.watch import is_private
 from .._clock.clock import Clock
+from .._hooks import writing
 from ..mesh import Mesh
 from . import sealing
 
@@ -69,7 +71,7 @@ class Division:
         self._of = of
         self._next = 0  # the index of a batch
         self._seen = hashlib.sha256(name.encode())  # and all batches so far; it never leaves this process
-        self.shares = True  # until a result does not fit in a note
+        self.shares = True  # until a result does not fit in a note, or a batch writes a file
 
     def run(self, batches: list[Any], compute: Compute, decode: Callable[[Any], Any]) -> Iterator[Any]:
         """Yield the results of the next window in order. decode gets the notes of other peers, and may raise."""
@@ -78,14 +80,19 @@ class Division:
         secrets = list(self._secrets(batches)) if self.shares else []
 
         def result_of(i: int) -> Any:
-            if self.shares and (note := board.read(self._key(secrets[i]))) is not None:
+            is_probe = first + i == 0
+            if self.shares and not is_probe and (note := board.read(self._key(secrets[i]))) is not None:
                 with suppress(ValueError, TypeError, LookupError, AttributeError, RuntimeError):
                     return decode(json.loads(sealing.unseal(secrets[i], note)))
-            result, note = compute(batches[i])
-            self.shares = self.shares and note is not None and self._post(secrets[i], note)
+            with writing.watching(closely=is_probe) as writes:
+                result, note = compute(batches[i])
+            self.shares = self.shares and note is not None and not writes.seen and self._post(secrets[i], note)
             return result
 
-        own = {i: result_of(i) for i in range(len(batches)) if self.shares and (first + i) % self._of in self._shards}
+        def is_own(index: int) -> bool:
+            return index == 0 or index % self._of in self._shards
+
+        own = {i: result_of(i) for i in range(len(batches)) if self.shares and is_own(first + i)}
         for i in range(len(batches)):
             yield own.pop(i) if i in own else result_of(i)
 
