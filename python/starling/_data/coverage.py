@@ -13,7 +13,7 @@ import zlib
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import chain, islice
+from itertools import chain, islice, repeat
 from typing import Any
 
 import numpy as np
@@ -32,6 +32,8 @@ SHUFFLERS = ("RandomSampler", "SeedableRandomSampler", "SubsetRandomSampler")
 
 class TrainingSet:
     """The samples that a batch sampler draws."""
+
+    repeats = 1  # how often it yields each batch in a row
 
     def __init__(self, loader: Any, batches: Any) -> None:
         sampler = batches.sampler
@@ -81,6 +83,25 @@ class TrainingSet:
             yield batch if self._subset is None else self._subset[batch].tolist()
 
 
+class Prompts(TrainingSet):
+    """The samples of trl's RepeatSampler, with which GRPO and RLOO generate several completions for each prompt."""
+
+    def __init__(self, loader: Any, batches: Any) -> None:
+        super().__init__(loader, batches)
+        self._sampler = sampler = batches.sampler
+        self.samples = self.units = len(loader.dataset)
+        self.repeats = sampler.repeat_count
+        self.shuffled = self.reads_all = True
+        self.orderable = sampler.shuffle and self.batch_size == sampler.batch_size * sampler.mini_repeat_count
+
+    def units_of(self, batch: list[int]) -> Any:
+        return np.unique(batch)
+
+    def batches_of(self, units: Iterator[int]) -> Iterator[list[int]]:
+        while prompts := list(islice(units, self._sampler.batch_size)):
+            yield from repeat(np.repeat(prompts, self._sampler.mini_repeat_count).tolist(), self.repeats)
+
+
 def _stored_rows(dataset: Any) -> bytes:
     """Return the first rows of a dataset, or of those of its attributes that have a numeric row for each sample."""
     if isinstance(dataset, data.TensorDataset) or hasattr(dataset, "with_format"):
@@ -125,7 +146,8 @@ class Coverage:
         batches = next((each for each in samplers.chain(loader) if type(each) is data.BatchSampler), None)
         has_indexes = hasattr(loader.dataset, "__len__") and not isinstance(loader.dataset, data.IterableDataset)
         if batches is not None and has_indexes and hasattr(batches.sampler, "__len__") and not [*views_of(loader)]:
-            self._sets[batches] = TrainingSet(loader, batches)
+            kind = Prompts if hasattr(batches.sampler, "mini_repeat_count") else TrainingSet
+            self._sets[batches] = kind(loader, batches)
 
     def draw(self, sampler: Any, original: Iterator[list[int]]) -> Iterator[list[int]]:
         """Yield the batches of one pass over a batch sampler."""
@@ -186,7 +208,9 @@ class Coverage:
         if has_company and clock.skips and not this.ordered and not hasattr(this.sampler, samplers.COMMON):
             random = np.random.default_rng([mesh.session.steps, *mesh.peer.encode()])
             groups = self._parts.order(np.flatnonzero(~this.drawn), mesh.data.shards[0], mesh.data.of, random)
-            this.batches = islice(this.training_set.batches_of(map(int, chain.from_iterable(groups))), this.left)
+            ordered = this.training_set.batches_of(map(int, chain.from_iterable(groups)))
+            repeated = islice(this.batches, this.left % this.training_set.repeats)  # of the last batch
+            this.batches = islice(chain(repeated, ordered), this.left)
             this.ordered = True
 
     def _continue(self, this: Pass, draws: int) -> None:
