@@ -71,7 +71,22 @@ class _WandbRun:
             around(self._disabled, name, partial(self._call, name))
             if name != "finish":  # which looks up the current run
                 setattr(package, name, getattr(self._disabled, name))
+        for name in "use_artifact", "use_model":
+            around(self._disabled, name, partial(self._use, package, name))
+            setattr(package, name, getattr(self._disabled, name))
         return self._disabled
+
+    def _use(self, package: Any, method: str, _original: Any, /, *args: Any, **options: Any) -> Any:
+        """Read an artifact, for which a disabled run returns None."""
+        if self._real is not None:
+            return getattr(self._real, method)(*args, **options)
+        artifact = args[0] if args else options.get("artifact_or_name", options.get("name"))
+        if isinstance(artifact, str):
+            place = {key: self._options[key] for key in ("entity", "project") if self._options.get(key)}
+            artifact = package.Api(overrides=place).artifact(artifact)
+        if method == "use_artifact":
+            return artifact
+        return artifact.file() if len(artifact.manifest.entries) == 1 else artifact.download()
 
     def _call(self, method: str, original: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
         if self._real is None and board.ask().speaks:
