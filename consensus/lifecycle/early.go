@@ -10,7 +10,7 @@ import (
 // training ends. Before the total, that peer commits its own model, and its record stops the others like any final one.
 func (m *Machine) handleEndLoop(ev protocol.EndLoop) {
 	mayAgree := m.ending == nil && m.job != nil && m.config.Options.Robust == ""
-	if !mayAgree || !m.job.Status().Follows || m.conclude() {
+	if !mayAgree || !m.job.Status().Follows || m.job.Total() == 0 || m.conclude() {
 		m.dispatch(consensus.Finish{})
 		return
 	}

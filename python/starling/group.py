@@ -115,6 +115,9 @@ class Group(Mesh):
             return super().push(loss, steps)
         with self._closing_on_error():
             self._holdings.reshard()
+            steps = max(steps, int(self.session.divided))
+            if steps and self.session.sharing is not None:  # it has collectives, which cannot wait for rank 0's turn
+                self.session.sharing.exchange_state()
             loss, self.session.loss = self.session.loss if loss is None else loss, None
             own = Arrival("step", steps=steps, loss=self._known_loss(loss), checked=self.session.checked)
             self.idle, self._pushed = False, True

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
@@ -21,6 +22,16 @@ from ._summing.sharing import decline
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
+
+log = logging.getLogger("starling")
+
+OWN_RATES = (
+    "its optimizer steps during the backward pass or computes its own rates; choose another, such as adamw_torch"
+)
+
+
+def _do_nothing() -> None:
+    """Unlike a lambda, this lets a script copy or pickle its callback."""
 
 
 class MeshCallback(TrainerCallback):
@@ -48,7 +59,9 @@ class MeshCallback(TrainerCallback):
         self._policies = policies
         self._facts = facts or {}
         self._keeps_layers = "keep" in (policies or {}).values()  # such as an embedding for this peer's own vocabulary
+        self._after_joining: Callable[[], None] = _do_nothing  # starling run compares the peers' batches here
         self._overrides: trainer_hooks.Overrides | None = None
+        self._engine: trainer_hooks.Overrides | None = None  # of DeepSpeed's optimizer
         self._clock: TrainerClock | None = None
         self._batches: TrainerBatches | None = None
 
@@ -56,6 +69,7 @@ class MeshCallback(TrainerCallback):
         self._release()  # the Trainer has no event for a failed train()
         resumed = state.global_step > 0
         self.mesh = callbacks.join(given["model"], [given["optimizer"]], resumed, self._with_vocabulary(given))
+        self._after_joining()
         self._overflows = callbacks.Overflows(getattr(given["optimizer"], "scaler", None), given["model"], self.mesh)
         callbacks.adopt_shares(given["train_dataloader"], skips=resumed and not args.ignore_data_skip)
         trainer = trainer_hooks.find(Trainer)
@@ -63,8 +77,14 @@ class MeshCallback(TrainerCallback):
             self._overrides = trainer_hooks.Overrides(trainer)
             self._declare_split(trainer)
         clock = self.mesh.session.clock
-        if clock.reading.clocked and state.max_steps > 0 and can_follow(args, given["optimizer"]):
+        has_engine = type(given["optimizer"]).__name__ == "DeepSpeedOptimizerWrapper"
+        if clock.reading.clocked and not can_follow(args, given["optimizer"]):
+            log.warning("this run will not finish sooner: %s", OWN_RATES)
+        elif clock.reading.clocked and state.max_steps > 0:
             self._clock = TrainerClock(self.mesh.session, self._overrides, args, state, given)
+            if has_engine:
+                self._engine = trainer_hooks.Overrides(given["optimizer"].optimizer)
+                self._engine.wrap("step", partial(self._clock.step_engine, given["optimizer"]))
             if self._overrides and can_divide(self.mesh, self._policies):
                 evaluation.divide(self.mesh, trainer, self._overrides)
             if self._overrides and self.mesh.session.decision.applies:
@@ -85,7 +105,7 @@ class MeshCallback(TrainerCallback):
         callbacks.separate(given["train_dataloader"], self.mesh, int(state.epoch or 0) + start)
 
     def on_pre_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
-        if self._clock:
+        if self._clock and not self._engine:
             self._clock.before_step(given["optimizer"])
 
     def on_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
@@ -94,7 +114,8 @@ class MeshCallback(TrainerCallback):
 
     def on_step_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         loss = self._overrides.take_loss() if self._overrides else None
-        if self._overflows.skipped(getattr(given["optimizer"], "step_was_skipped", False)):  # never true if fused
+        was_skipped = getattr(given["optimizer"], "step_was_skipped", False)  # never true if fused
+        if not self._clock and self._overflows.skipped(was_skipped):  # the Trainer's total includes such steps
             callbacks.skip(self.mesh)
         else:
             self.mesh.step(loss)
@@ -139,8 +160,10 @@ class MeshCallback(TrainerCallback):
         if why := obstacle(trainer, loader, self.mesh):
             if layout.micro_batches > 1 or self._rows:
                 decline(self.mesh, why)
-        elif layout.micro_batches > 1 or layout.splits:
+        elif layout.micro_batches > self.mesh.ranks or layout.splits:
             self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, self._rows, resumed)
+        elif self.mesh.ranks > 1:
+            decline(self.mesh, "a step has nothing to divide at each process; raise gradient_accumulation_steps")
 
     def _with_vocabulary(self, given: Mapping[str, Any]) -> dict[str, Any]:
         """Return the options with the Trainer's tokenizer as a fact, because the script may have several."""
@@ -157,8 +180,9 @@ class MeshCallback(TrainerCallback):
             self.mesh.declare_split(trainer.train_dataset, *parts)
 
     def _release(self) -> None:
-        if self._overrides:
-            self._overrides.release()
+        for overrides in self._overrides, self._engine:
+            if overrides:
+                overrides.release()
         if self._clock:
             self._clock.gain.after_step()
-        self._overrides = self._clock = self._batches = None
+        self._overrides = self._engine = self._clock = self._batches = None

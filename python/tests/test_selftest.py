@@ -67,6 +67,7 @@ def test_the_cpu_passes_whatever_the_folder_the_environment_and_the_speeds(tempo
     (cpu,) = report["devices"]
     assert report["ok"] and report["python"] == platform.python_version()
     assert [check["result"] for check in cpu["checks"]] == ["ok"] * 16
+    assert cpu["sharing"]["result"] == "ok"
     assert {check["type"] for check in cpu["checks"]} == {"float32", "bfloat16"}
     assert [(times["recipe"], times["ratio"] > 0) for times in cpu["overhead"]] == [("auto", True), ("trickle", True)]
     assert "/" not in out.replace("linux/", "").replace("darwin/", "")

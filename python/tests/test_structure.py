@@ -38,6 +38,7 @@ ORDER = [
     "__init__",
     "_evaluation",
     "_auto",
+    "_declared",
     "_frameworks",
     "_startup",
     "_selftest",

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"encoding/hex"
 	"math"
 
@@ -70,14 +71,13 @@ func (e *External) current(place remote.Place) remote.Place {
 func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {
 		e.total.Store(done.Total)
-		r.Course = consensus.Course{Follows: done.Total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
+		follows := done.Total > 0 || done.Batch.Position > 0 // a loop without a total follows only by shared steps
+		r.Course = consensus.Course{Follows: follows, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
 		r.Course.MaxGain = done.Limit.Gain
 		r.Hold = done.Limit.Why
 		recordEpoch(r, done.Epoch)
-		if r.Course.Follows {
-			r.From = min(done.From, done.Total)
-			recordBatch(r, done.Batch)
-		}
+		r.From = min(done.From, done.Total)
+		recordBatch(r, done.Batch)
 	}
 }
 
@@ -96,7 +96,7 @@ func recordBatch(r *Result, b remote.Batch) {
 	layout := protocol.Layout{MicroBatches: b.MicroBatches, Rows: b.Rows, Splits: b.Splits}
 	if b.Sums && layout.Valid() {
 		r.Course.Layout = layout
-		r.Step = float64(min(b.Position, r.Course.Total))
+		r.Step = float64(min(b.Position, cmp.Or(r.Course.Total, protocol.MaxPosition)))
 		r.Missed = b.Missed
 	}
 }

@@ -9,12 +9,15 @@ import json
 import logging
 import os
 import socket
+import time
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 VARIABLE = "STARLING_BOARD"
+VERIFY = "STARLING_VERIFY"  # is set in the runs of starling run --verify, in which no peer publishes
 MAX_NOTE = 60_000  # bytes of JSON; the agent drops a note that is much larger
 TIMEOUT = 60.0
+POLL = 0.05  # seconds between two looks for a note
 
 
 class Reply(NamedTuple):
@@ -44,8 +47,7 @@ def call(address: str, request: Any, timeout: float | None) -> Any:
             return json.loads(stream.readline())
 
 
-def ask(**request: Any) -> Reply:
-    """Send one request. A peer whose agent is gone does not speak, because another one takes over."""
+def _ask(**request: Any) -> Reply:
     if not exists():
         return Reply(speaks=True)
     try:
@@ -53,6 +55,12 @@ def ask(**request: Any) -> Reply:
     except (OSError, ValueError, RecursionError):
         return GONE
     return Reply(*(reply[field] for field in Reply._fields))
+
+
+def ask(**request: Any) -> Reply:
+    """Send one request. A peer whose agent is gone does not speak, because another one takes over."""
+    reply = _ask(**request)
+    return reply._replace(speaks=False, stopped=True) if VERIFY in os.environ and reply is not GONE else reply
 
 
 def post(key: str, value: Any, version: int = 0) -> None:
@@ -66,6 +74,23 @@ def post(key: str, value: Any, version: int = 0) -> None:
 def read(key: str) -> Any:
     """Return the value of a note, or None if it has not arrived. The caller must check its type."""
     return ask(read=[key]).notes.get(key)
+
+
+def agree(key: str, value: Any) -> Any:
+    """Return the value that the speaker has given to this function, once it has. The caller must check its type.
+
+    The script must have joined, because only then does its agent reach the others. A peer that becomes the speaker in
+    the meantime decides, and one whose agent is gone keeps its own value.
+    """
+    while True:
+        reply = _ask(read=[key])
+        if key in reply.notes:
+            return reply.notes[key]
+        if reply.speaks:
+            post(key, value, version=1)
+        if reply.speaks or reply.stopped or reply is GONE:
+            return value
+        time.sleep(POLL)
 
 
 def relay(record: logging.LogRecord) -> bool:

@@ -16,6 +16,7 @@ from .._session.processes import importing_main
 from ..mesh import Mesh
 
 COMMAND = os.environ.get("STARLING_ATTACH", "")
+LOSS = os.environ.get("STARLING_LOSS", "")  # mean or sum, if the user has declared that of a loop over a DataLoader
 OWNER = "_STARLING_ATTACHED"  # the process that has attached, and its local rank
 JOINS = re.compile(r"\bstarling\.(wrap|session|start|Mesh|tree|pytorch)\b|MeshCallback|import starling as\b")
 IMPORTS = re.compile(r"from starling\S* import (?!speaks\s)")
@@ -24,6 +25,7 @@ OLDEST = {
     "lightning": (2, 2),
     "pytorch_lightning": (2, 2),
     "keras": (3, 0),
+    "torch": (2, 1),
     "accelerate": (1, 1),
 }
 SEARCHES = ("optuna.", "keras_tuner.", "ray.tune.", "hyperopt.", "sklearn.model_selection.", "wandb.agents.")

@@ -19,12 +19,17 @@ from . import command
 log = logging.getLogger("starling")
 
 STEPS = 3  # of one optimizer that make a training loop; libraries take single steps to test or to create its state
+DECLARE = (
+    "If it reads a DataLoader, tell starling run whether its loss is a mean or a sum over the rows of a batch, with "
+    "--loss mean or --loss sum."
+)
 TRAINER_MODULES = {"transformers.trainer", "lightning.pytorch", "pytorch_lightning", "keras"}
 
 
 def watch(torch: Any) -> None:
     """Count the steps of the optimizers that no trainer has created."""
-    around(torch.optim.Optimizer, "__init__", _create)
+    if not command.LOSS:
+        around(torch.optim.Optimizer, "__init__", _create)
 
 
 def _create(original: Callable[..., None], optimizer: Any, *args: Any, **options: Any) -> None:
@@ -44,9 +49,10 @@ def _report(optimizer: Any) -> None:
     calls = list(source.stack(libraries=False))
     edits = "\n".join(_edits(optimizer, calls))
     if _may_attach_later(calls):
-        log.warning("this loop trains alone on each host. If it is the main training, change these lines:\n%s", edits)
+        advice = "If it is the main training, add --loss mean or --loss sum to starling run, or change these lines"
+        log.warning("this loop trains alone on each host. %s:\n%s", advice, edits)
     else:
-        command.refuse(f"this loop would train alone on each host. Change these lines, and run it again:\n{edits}")
+        command.refuse(f"this loop would train alone on each host. {DECLARE} Or change these lines:\n{edits}")
 
 
 def _may_attach_later(calls: list[source.Call]) -> bool:

@@ -34,6 +34,7 @@ class Clock:
     """
 
     loops: ClassVar[int] = 0  # that this process has begun; it identifies a loop in notes to other peers
+    _is_in_loop: ClassVar[bool] = False  # a loop that begins before the last has ended is a further try of that
 
     def __init__(self, rates: Rates) -> None:
         self.rates = rates
@@ -45,6 +46,7 @@ class Clock:
         self.skipped = False  # the run had passed the end of a loop before that began
         self.missing: Mapping[str, Any] = {}  # the parts of the training set that no peer has trained
         self.takes_all = False  # the loop takes all its steps, at its own pace
+        self.lacks_total = False  # a loop of unknown length may share its batches
         self._limit: Limit | None = None  # the lowest of the current step
         self.allows_gain = True  # that of the last step was above 1
         self._total = 0
@@ -89,8 +91,14 @@ class Clock:
         self.takes_all = False
         self.reading = self.reading._replace(finished=False)
         self.rows = 0
-        Clock.loops += 1
+        Clock.loops += not Clock._is_in_loop
+        Clock._is_in_loop = True
         self.unit = Unit(f"batch/{Clock.loops}", founds=self.step == 0)
+
+    def begin_without_total(self) -> None:
+        """Start a loop that takes all its steps, and runs until the script ends."""
+        self.lacks_total = True
+        self.allows_gain = False
 
     def learn_rows(self, rows: int) -> None:
         """Record the rows in an iteration of the loop. 0 says that they are unknown."""
@@ -115,6 +123,7 @@ class Clock:
     def end(self, early: bool = False) -> None:
         """End the loop. early says that the script has left it before its last step."""
         self.origin += round((self.step if early else self.length) * self.unit.scale)
+        Clock._is_in_loop = False
         self.unit = Unit()
         self.length, self.stride = 0, 1
         self.reading = self.reading._replace(gain=1.0, finished=False)
@@ -125,7 +134,8 @@ class Clock:
 
     def step_outside_loop(self, steps: int) -> None:
         """Count steps that belong to no loop, so that the next loop does not take them for its own."""
-        self.origin += steps
+        if not self.lacks_total:
+            self.origin += steps
 
     # The current step.
 
@@ -195,7 +205,7 @@ class Clock:
         stride = self.unit.run.stride if self.unit.run else self.stride
         if steps and stride > 1:
             fields["stride"] = stride
-        if steps:
+        if steps and not self.lacks_total:
             self.allows_gain = limit is None or limit.gain > 1
         if steps and self._from:
             fields["from"], self._from = self._from, 0

@@ -16,8 +16,8 @@ def factor() -> float:
 class Slowdown:
     """Stretches the script's time between two turns of the agent by the factor in STARLING_SLOWDOWN."""
 
-    def __init__(self) -> None:
-        self._extra = factor() - 1
+    def __init__(self, rank: int = 0) -> None:
+        self._extra = factor() - 1 if rank == 0 else 0  # the other ranks wait for the first
         self._began: float | None = None
 
     def begin_step(self) -> None:

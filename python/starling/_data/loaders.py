@@ -38,9 +38,9 @@ def install() -> None:
 
 def _in_training(prepare: Callable[[Mesh, Any], Change], iterable: Any) -> Change:
     mesh = Mesh.current
-    if mesh is None or not mesh.active or not torch.is_grad_enabled() or hasattr(iterable, COMMON):
+    if mesh is None or not mesh.active or not torch.is_grad_enabled():
         return None
-    return prepare(mesh, iterable)
+    return None if mesh.session.keeps_order or hasattr(iterable, COMMON) else prepare(mesh, iterable)
 
 
 def _load(mesh: Mesh, loader: Any) -> None:

@@ -136,6 +136,10 @@ class Combined(Model):
             return self._own.read(self._holdings.indexes[name])
         return torch.empty(shape, dtype=getattr(torch, DTYPE_NAMES[dtype]), device="meta")
 
+    def _tensor(self, i: int) -> Any:
+        """Return the parameter or buffer itself, as Module does. This rank must have the layer."""
+        return self._holdings.tensor(self.tensors[i].name)
+
     def write(self, i: int, value: Any) -> None:
         self._own.write(self._holdings.indexes[self.tensors[i].name], value)
 

@@ -180,7 +180,11 @@ class Holdings:
         return getattr(torch, DTYPE_NAMES[self.model.tensors[self.indexes[name]].dtype])
 
     def _local(self, name: str) -> Any:
+        return local(self.tensor(name))
+
+    def tensor(self, name: str) -> Any:
+        """Return a parameter or buffer, which may be a DTensor."""
         now = self._current(self.indexes[name])
         if is_sharded(now) or not is_sharded(self._tensors[name]):  # else FSDP2 shows its gathered copy
             self._tensors[name] = now
-        return local(self._tensors[name])
+        return self._tensors[name]

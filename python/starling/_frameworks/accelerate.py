@@ -23,7 +23,9 @@ log = logging.getLogger("starling")
 
 
 def attach(package: Any) -> None:
-    """Patch accelerate."""
+    """Patch accelerate, unless its loops are treated like all others."""
+    if command.LOSS:
+        return
     training = Training()
     around(package.Accelerator, "prepare_optimizer", training.prepare_optimizer)
     around(package.Accelerator, "backward", training.backward)
@@ -108,8 +110,8 @@ class Training:
         self._join()
         log.warning(
             "the length of this loop is unknown, so the peers average their models but each takes all steps; to "
-            "finish sooner, read the prepared loader inside `for epoch in range(...)`, or add starling.wrap and "
-            "starling.steps"
+            "finish sooner, add --loss mean or --loss sum to starling run, or read the prepared loader inside "
+            "`for epoch in range(...)`"
         )
 
     def _join(self) -> Mesh:

@@ -16,8 +16,11 @@ from .hook import Hook
 BACKWARD = Hook("follow the script's backward passes", "this peer does not share its batches")
 
 
-def follow(after: Callable[[], None]) -> Callable[[], None] | None:
-    """Call after behind each outermost backward pass. Return a function that undoes this, or None on failure."""
+def follow(after: Callable[[], None], before: Callable[[Any], None] | None = None) -> Callable[[], None] | None:
+    """Call functions around each outermost backward pass. Return a function that undoes this, or None on failure.
+
+    before gets the tensors that are differentiated.
+    """
     with BACKWARD.guard():
         original = torch.autograd.backward
         depth = 0
@@ -25,6 +28,8 @@ def follow(after: Callable[[], None]) -> Callable[[], None] | None:
         @functools.wraps(original)
         def backward(*args: Any, **options: Any) -> None:
             nonlocal depth
+            if before and not depth:
+                before(args[0] if args else options.get("tensors"))
             depth += 1
             try:
                 original(*args, **options)

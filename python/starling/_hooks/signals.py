@@ -65,6 +65,12 @@ class Termination:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
+def die_of_termination() -> None:
+    """Let SIGTERM end this process at once, whichever handler the script or its trainer has installed."""
+    with SIGTERM.guard():
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
 def _installed() -> Termination | None:
     handler = signal.getsignal(signal.SIGTERM)
     return handler if isinstance(handler, Termination) else None

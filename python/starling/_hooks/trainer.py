@@ -8,7 +8,7 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from .hook import Hook
@@ -19,6 +19,9 @@ STACK = Hook(
 )
 LOSS = Hook("read the loss of the Trainer's steps", "the agent gets no loss, so it cannot detect skewed data")
 BATCHES = Hook("keep the Trainer from stepping", "it trains one step although the run is over")
+SIZES = Hook(
+    "give all hosts one batch size", "hosts with other numbers of GPUs train different models; use --peers gpus"
+)
 MEAN = Hook("count skipped steps in the Trainer's mean loss", "the training loss that the Trainer logs is too low")
 
 
@@ -113,6 +116,17 @@ class Overrides:
         previous = vars(self._trainer).get(name)
         setattr(self._trainer, name, method)
         self._replaced.setdefault(name, previous)
+
+
+@contextmanager
+def restartable(trainer: Any, loop: Callable[..., Any]) -> Iterator[bool]:
+    """Wrap the method that computes a Trainer's steps and takes them, and yield whether that has worked."""
+    with ExitStack() as patches:
+        is_patched = False
+        with SIZES.guard():
+            patches.enter_context(overriding(trainer, "_inner_training_loop", loop))
+            is_patched = True
+        yield is_patched
 
 
 @contextmanager

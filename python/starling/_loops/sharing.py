@@ -13,6 +13,7 @@ from .._checks.watch import ModuleWatch, is_private
 from .._clock.units import rows_of
 from .._data.sharding import views_of
 from .._hooks import samplers
+from .._summing import ranks
 from .._summing.deferred import Deferred, resolve
 from .._summing.order import Order, Pass
 from .._summing.step import Layout, Piece, SharedStep, Step
@@ -22,30 +23,36 @@ from .cycle import Cycle
 
 
 def obstacle(mesh: Mesh, loader: Any) -> str:
-    """Return why no loop could share the batches of a loader, or an empty string. loader may be None."""
-    if mesh.ranks > 1:
-        return "it has several processes"
+    """Return why a loop cannot share the batches of a loader, or an empty string. loader may be None."""
+    if loader is not None and not length_hint(loader):
+        return data_obstacle(mesh, loader) or "its data set has no length"
+    return data_obstacle(mesh, loader)
+
+
+def data_obstacle(mesh: Mesh, loader: Any) -> str:
+    """Return the same for a loop that can share a stream."""
     if not isinstance(mesh.session.watch, ModuleWatch):
         return "its model is not a PyTorch module"
     if any(True for _ in views_of(loader)):
         return "starling.shard divides its data"
-    if any(map(_divides, samplers.chain(loader))):
+    if any(_divides(sampler, mesh.ranks) for sampler in samplers.chain(loader)):
         return "its sampler divides the data"
     if is_private(mesh.session.watch):
         return "its privacy guarantee depends on its own batches"
-    if loader is not None and not length_hint(loader):
-        return "its data set has no length"
     return ""
 
 
-def _divides(sampler: Any) -> bool:
-    return isinstance(sampler, DistributedSampler) or getattr(sampler, "num_replicas", 1) > 1
+def _divides(sampler: Any, processes: int) -> bool:
+    return isinstance(sampler, DistributedSampler) or getattr(sampler, "num_replicas", 1) > processes
 
 
 def layout_of(loader: Any, micro_batches: int, splits: bool = False) -> Layout:
-    """Return the layout of a step whose micro-batches come from a loader. splits offers to divide their rows."""
+    """Return the layout of a step whose micro-batches come from a loader. splits offers to divide their rows.
+
+    The ranks of a group train their micro-batches of one number together, and so count as one larger device.
+    """
     rows = rows_of(loader)
-    return Layout(micro_batches, micro_batches * rows, splits and rows > 1)
+    return Layout(micro_batches, micro_batches * rows * ranks.count(), splits and rows > 1 and ranks.count() == 1)
 
 
 def select_rows(item: Any, rows: list[int], size: int) -> Any:

@@ -71,6 +71,20 @@ def ending(run: Run, records: Records) -> None:
     _equal(records(a, "ended"), records(b, "ended"), "differs between the peers at the end of the run")
 
 
+def sharing(_run: Run, records: Records) -> None:
+    """A loop under --loss ends with the CPU's weights, and the device codes gradients as the CPU does."""
+    for peer in PEERS:
+        start, want, got = (records(peer, name) for name in ("start", "reference", "trained"))
+        error = _norm([_norm(got[name] - want[name]) for name in want])
+        if not error <= ROUNDING["float32"] * _norm([_norm(want[name] - start[name]) for name in want]):
+            raise Failed(f"the shared steps of peer {peer} differ from the CPU's whole ones")
+        for bits, share in records(peer, "codes").items():
+            if not share <= ROUNDING["float32"]:
+                raise Failed(f"a gradient in {bits} bits differs from the CPU's by {share:.0%}")
+    if not all(records(peer, "rows")["share"] < 1 for peer in PEERS):
+        raise Failed("a peer has trained all rows")
+
+
 def settled(records: Records, record: str) -> bool:
     """Report whether the peers have mixed enough, with a wide margin to the bounds of the check."""
     shares = (share for peer in PEERS for _, share, _ in _fits(records, peer, record))

@@ -7,13 +7,13 @@ import pathlib
 import re
 import secrets
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import numpy as np
 
-from .checks import CHECKS, Failed
-from .plan import BLOCK, CHECKED, PEERS, TIMED, Run, load, records_in, save
+from .checks import CHECKS, Failed, sharing
+from .plan import BLOCK, CHECKED, PEERS, SHARED, TIMED, Records, Run, load, records_in, save
 from .processes import Child, Processes
 
 # The first life ends with its scripts, and the second by the run's clock. That starts at the steps of the first.
@@ -34,21 +34,22 @@ class Trial:
         key = self._folder / "run.key"  # keeps other users of this machine out
         key.touch(0o600)
         key.write_text(secrets.token_hex(32))
-        for i, run in enumerate(CHECKED + TIMED):
+        for i, run in enumerate([*CHECKED, *TIMED, SHARED]):
             for peer in PEERS:
                 self._configure(run, peer, self._folder / f"{i}{peer}")
         try:
             with Processes(seconds) as processes:
                 self._say("training, mixing and ending")
                 self._live(processes, "first", CHECKED, "moved")
-                self._say("resuming, ending and timing")
-                self._live(processes, "second", CHECKED + TIMED, "ended")
+                self._say("resuming, ending, timing and sharing batches")
+                self._live(processes, "second", [*CHECKED, *TIMED, SHARED], "ended")
         except Failed as failure:
             self._blame(failure)
-        checks = [self._judge(check, run) for run in CHECKED for check in CHECKS]
+        checks = [self._judge(check, run) for run in CHECKED for check in CHECKS.values()]
         overhead = [times for run in TIMED if (times := self._overhead(run))]
-        ok = not self._error and all(check["result"] == "ok" for check in checks)
-        return {"ok": ok, "error": self._error, "checks": checks, "overhead": overhead}
+        shared = self._judge(sharing, SHARED)
+        ok = not self._error and all(check["result"] == "ok" for check in (*checks, shared))
+        return {"ok": ok, "error": self._error, "checks": checks, "sharing": shared, "overhead": overhead}
 
     def _say(self, what: str) -> None:
         print(f"{self._device:<10} {what}", file=sys.stderr, flush=True)
@@ -60,6 +61,8 @@ class Trial:
             train["local_steps"] = BLOCK
             if run.recipe == "trickle":  # or a peer that happens to be slower would keep little of its few steps
                 train["weights"] = "constant"
+        if run == SHARED:
+            train.update(batches="shared", min_bits=32)
         settings = {
             "version": 1,
             "run": "selftest",
@@ -117,16 +120,17 @@ class Trial:
         culprit = next((peer for peer in PEERS if str(failure).startswith(f"peer {peer} ")), PEERS[0])
         doing = self._folder / f"{culprit}.doing"
         check, *run = (doing.read_text() if doing.exists() else "").split() or [""]
-        if check in CHECKS:
+        if check in (*CHECKS, sharing.__name__):
             self._failures[check, Run(*run)] = str(failure)
         else:
             self._error = f"{check}: {failure}" if check else str(failure)
 
-    def _judge(self, check: str, run: Run) -> dict[str, str]:
+    def _judge(self, judge: Callable[[Run, Records], None], run: Run) -> dict[str, str]:
+        check = judge.__name__
         result, detail = "ok", self._failures.get((check, run), "")
         try:
             with np.errstate(all="ignore"):  # the values of a broken device need not be finite
-                CHECKS[check](run, records_in(self._folder, run))
+                judge(run, records_in(self._folder, run))
         except Failed as failure:
             detail = str(failure)
         except FileNotFoundError:  # a process has failed before

@@ -97,6 +97,11 @@ class Generators:
         for device, _ in self._common_devices:
             self._seed_device(device, self._seed)
 
+    def checksum(self) -> int:
+        """Return a number that changes when PyTorch draws a random number, on the host or on a device."""
+        states = [self._torch.get_rng_state(), *(state for _, state in self._device_states())]
+        return zlib.crc32(b"".join(state.numpy().tobytes() for state in states)) | 1
+
     @contextmanager
     def lending(self) -> Iterator[None]:
         """Let the caller set the generators on the host, and restore them afterwards."""

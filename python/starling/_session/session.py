@@ -20,6 +20,7 @@ from .._exchange import Exchange
 from .._hooks.signals import Termination
 from ..model import Model
 from ..state import State
+from . import verification
 from .decision import Decision
 from .generators import Generators
 from .member import Coverage, Loop, Member, Sharing
@@ -65,7 +66,8 @@ class Session:
         self.termination = Termination(agent_can_stop)
         self.exchange = Exchange()
         self.sharing: Sharing | None = None  # of the loop that has last offered a batch
-        self.slowdown = Slowdown()
+        self.keeps_order = False  # all loaders must have the same order at all peers
+        self.slowdown = Slowdown(mesh.rank)
         self.copies: Copies | None = None
         self.fingerprints: Fingerprints | None = None
         self.unregistered: Unregistered | None = None
@@ -138,6 +140,7 @@ class Session:
         if self.unregistered is not None:
             self.unregistered.step(steps, follows_clock=self.clock.length > 0)
         self.process_trained = True
+        verification.count_step(self.mesh)
         self.succession.step()
         self.generators.step()
         if self.decision.applies:

@@ -19,9 +19,13 @@ _LIGHTNING = ["_frameworks.lightning.auto.attach", "_frameworks.lightning.auto.r
 # The functions of the package that get each module after its import.
 PATCHES = {
     "numpy.random": [],  # only for _starling_seeds
-    "torch": ["_auto.plain.watch", "_auto.plateau.torch", "_auto.folders.torch"],
+    "torch": ["_auto.plain.watch", "_declared.auto.attach", "_auto.plateau.torch", "_auto.folders.torch"],
     "safetensors.torch": ["_auto.folders.safetensors"],
-    "transformers.trainer": ["_frameworks.huggingface.auto.attach", "_frameworks.huggingface.auto.restrict"],
+    "transformers.trainer": [
+        "_frameworks.huggingface.auto.attach",
+        "_frameworks.huggingface.auto.restrict",
+        "_frameworks.huggingface.loggers.restrict",
+    ],
     "lightning.pytorch": _LIGHTNING,
     "pytorch_lightning": _LIGHTNING,
     "lightning.pytorch.cli": ["_frameworks.lightning.auto.restrict_cli"],
@@ -99,6 +103,8 @@ if __name__ == "sitecustomize":
         sys.meta_path.insert(0, Finder())
         if seed := os.environ.get("STARLING_SEED"):
             import_module("_starling_seeds").begin(seed)
+        if gpu := os.environ.get("STARLING_GPU"):
+            import_module("_starling_gpu").keep(gpu)
         if os.environ.get("STARLING_COPY") and os.environ.get("STARLING_RECORDS"):
             import_module("_starling_writes").watch(os.environ["STARLING_COPY"], os.environ["STARLING_RECORDS"])
     run_next()

@@ -30,6 +30,7 @@ class Channel:
             if answer["action"] == "apply":
                 with self.copying():
                     link.read_into(vector[:size])
+                answer["bytes"] = size
             else:
                 answer["state"] = bytearray(size)
                 link.read_into(answer["state"])

@@ -20,7 +20,7 @@ import torch
 from .._hooks import samplers
 from .._session.generators import Generators, global_states, seed_host, set_global_states
 from ..mesh import Mesh
-from . import deferred, portable, signature
+from . import deferred, portable, ranks, signature
 
 STATELESS = ("torch.", "accelerate.", "transformers.")  # the modules whose samplers depend only on seeds and the epoch
 
@@ -50,6 +50,10 @@ class Pass:
             self._states = global_states()
         return taken
 
+    def take_own(self, count: int) -> list[Any]:
+        """Return the next micro-batches, with the random numbers of this peer."""
+        return list(islice(map(deferred.resolve, self._batches), count))
+
 
 class Order:
     """The order of one loader, which may be None. It is a part of the replica, because scripts may have no seed."""
@@ -62,6 +66,10 @@ class Order:
         self._own = list(seeds)
         own = [(each.manual_seed(seed) if before else each).get_state() for each, seed in seeds.items()]
         self._set_origin(Start(0, self._generators.common_states(before), own))
+
+    def align_ranks(self) -> None:
+        """Give all ranks the order of the first, so that they begin their passes together."""
+        self.load_state_dict(ranks.from_first(self.state_dict))
 
     def _set_origin(self, origin: Start) -> None:
         self._origin = self._latest = origin
@@ -100,12 +108,22 @@ class Order:
     def describe(self, epoch: int) -> signature.Signature:
         """Describe the first samples of an epoch, for a comparison with other peers."""
         if epoch not in self._signatures:
-            indexes: list[Any] = []
+            batches = ranks.interleave(self._first_batches(epoch))
+            indexes = list(islice(chain.from_iterable(batches), signature.SAMPLES))
             with self._drawing(self._start_of(epoch)), torch.no_grad():
-                with suppress(Exception):  # a sampler may be anything, and training must not fail here
-                    indexes = list(islice(chain.from_iterable(self._indexes(epoch)), signature.SAMPLES))
                 self._signatures = {epoch: signature.of_loader(self._loader, indexes)}
         return self._signatures[epoch]
+
+    def ranks_read_alike(self) -> bool:
+        """Report whether two ranks begin with the same samples, as they do if they divide layers or sequences."""
+        firsts = [repr(batches[0]) for batches in ranks.gather(self._first_batches(0)) if batches]
+        return len(set(firsts)) < len(firsts)
+
+    def _first_batches(self, epoch: int) -> list[list[Any]]:
+        """Return enough batches of this rank's indexes for a signature."""
+        with self._drawing(self._start_of(epoch)), torch.no_grad(), suppress(Exception):  # a sampler may be anything
+            return [list(batch) for batch in islice(self._indexes(epoch), signature.SAMPLES)]
+        return []
 
     @property
     def _is_persistent(self) -> bool:
@@ -118,7 +136,7 @@ class Order:
         while self._latest.epoch < epoch and self._loader is not None:
             last = self._latest
             with self._drawing(last), torch.no_grad():
-                with suppress(Exception):  # as in describe
+                with suppress(Exception):  # as in _first_batches
                     deque(islice(self._indexes(last.epoch), len(self._loader) + 1), maxlen=0)
                 if random.getstate() == last.shared[0]:  # a data set may use what its sampler does not
                     random.seed(random.getrandbits(32))

@@ -14,7 +14,7 @@ from .._checks.watch import sampled
 from .._clock.rates import follows_loss
 from .._devices.settings import assign, is_tensor
 from ..mesh import Mesh
-from . import codes
+from . import codes, ranks
 
 PROBED_TENSORS = 8
 PROBED_VALUES = 8  # of each
@@ -53,7 +53,7 @@ class Replica:
         frozen = [model._tensor(i) for i, t in enumerate(model.tensors) if t.policy == "frozen"]
         self._frozen = [t for t in frozen if type(t) is torch.nn.Parameter and t.is_floating_point() and not t.is_meta]
         own = {id(p) for p in mesh.session.watch.parts()}
-        trained = {id(p): p for each in optimizers() for p in _parameters_of(each) if p.requires_grad}
+        trained = {id(p): p for p in self._trained()}
         self.parameters = [t for _, t in mixed if isinstance(t, torch.nn.Parameter)]
         self.parameters += [p for key, p in trained.items() if key not in own]
         self.keeps_layers = bool(trained.keys() - set(map(id, self.parameters)))
@@ -78,7 +78,7 @@ class Replica:
     def probe(self) -> dict[str, Any]:
         """Return a sample of the parameters, and the distance from another peer's that rounding explains."""
         probed = self.parameters[:: len(self.parameters) // PROBED_TENSORS | 1][:PROBED_TENSORS]
-        samples = [sampled(p) for p in probed]
+        samples = [sampled(ranks.whole(p)) for p in probed]
         values = _on_host([s[:: len(s) // PROBED_VALUES + 1] for s in samples])
         tolerance = max(MIN_TOLERANCE, *(torch.finfo(p.dtype).eps / 2 for p in probed))
         return {"weights": values.nan_to_num(0, 0, 0).tolist(), "tolerance": tolerance}
@@ -90,42 +90,64 @@ class Replica:
 
     def checksum(self) -> int:
         """Return a checksum of some values of every parameter, and of the optimizers' tensors."""
-        states = [getattr(each, "state", {}).get(p, {}) for each in self._optimizers() for p in _parameters_of(each)]
-        moments = [t for state in states for t in state.values() if type(t) is torch.Tensor and not t.is_sparse]
-        return zlib.crc32(_on_host([sampled(t) for t in self.parameters + moments]).numpy().tobytes())
+        samples = [sampled(ranks.whole(t)).clone() for t in self.parameters + self._moments()]
+        return zlib.crc32(_on_host(samples).numpy().tobytes())
 
     def state(self) -> dict[str, Any]:
         """Return what another peer needs to continue from here."""
         return {
-            "tensors": self._tensors(),
-            "optimizers": [(_kind(each), each.state_dict()) for each in self._optimizers()],
+            "tensors": self.tensors(),
+            "optimizers": [(self._kind(each), self._optimizer_state(each)) for each in self._optimizers()],
             "parts": {name: part.state_dict() for name, part in self._followers().items()},
         }
 
     def load(self, state: dict[str, Any]) -> None:
         """Take a result of state, without keeping its tensors. One of another model or optimizer changes nothing."""
-        tensors, optimizers = self._tensors(), self._optimizers()
+        tensors, optimizers = self.tensors(), self._optimizers()
         if [t.shape for t in state["tensors"]] != [t.shape for t in tensors]:
             raise ValueError("it has other tensors")
-        if [kind for kind, _ in state["optimizers"]] != [_kind(each) for each in optimizers]:
+        if [kind for kind, _ in state["optimizers"]] != [self._kind(each) for each in optimizers]:
             raise ValueError("it has another optimizer")
         self._mesh.session.forget_copies()
         for optimizer, (_, saved) in zip(optimizers, state["optimizers"]):
-            _load_optimizer(optimizer, deepcopy(saved))
+            self._load_optimizer(optimizer, deepcopy(saved))
         for own, theirs in zip(tensors, state["tensors"]):
-            own.copy_(theirs)
+            own.copy_(ranks.sharded_like(own, theirs))
         for name, part in self._followers().items():
             if name in state["parts"]:
                 part.load_state_dict(deepcopy(state["parts"][name]))
 
-    def _tensors(self) -> list[Any]:
+    def tensors(self) -> list[Any]:
+        """Return the parameters and the buffers that are a part of the state."""
         return [*(p.data for p in self.parameters), *map(self._mesh.model.read, self._copied)]
+
+    # The replicas of the module sharded override these five.
+
+    def _trained(self) -> list[Any]:
+        return [p for each in self._all_optimizers() for p in parameters_of(each) if p.requires_grad]
+
+    def _moments(self) -> list[Any]:
+        states = [getattr(each, "state", {}).get(p, {}) for each in self._optimizers() for p in parameters_of(each)]
+        return [t for state in states for t in state.values() if type(t) is torch.Tensor and not t.is_sparse]
+
+    def _kind(self, optimizer: Any) -> str:
+        return f"{type(optimizer).__name__} {[len(group['params']) for group in optimizer.param_groups]}"
+
+    def _optimizer_state(self, optimizer: Any) -> Any:
+        return optimizer.state_dict()
+
+    def _load_optimizer(self, optimizer: Any, saved: Any) -> None:
+        _load_optimizer(optimizer, saved)
 
     def _optimizers(self) -> list[Any]:
         """Return the optimizers, each once, and in the same order at all peers."""
         places = {id(p): i for i, p in enumerate(self.parameters)}
         distinct = {id(each): each for each in self._unwrapped()}.values()
-        return sorted(distinct, key=lambda each: ([places.get(id(p), -1) for p in _parameters_of(each)], _kind(each)))
+
+        def place(optimizer: Any) -> tuple[list[int], str]:
+            return [places.get(id(p), -1) for p in parameters_of(optimizer)], self._kind(optimizer)
+
+        return sorted(distinct, key=place)
 
     def _unwrapped(self) -> list[Any]:
         """Return the optimizers without accelerate's wrappers."""
@@ -143,12 +165,9 @@ def _follows_model(part: Any) -> bool:
     return is_average or hasattr(part, "get_scale") or follows_loss(part)
 
 
-def _parameters_of(optimizer: Any) -> list[Any]:
+def parameters_of(optimizer: Any) -> list[Any]:
+    """Return the parameters of all groups, as a state numbers them."""
     return [p for group in optimizer.param_groups for p in group["params"]]
-
-
-def _kind(optimizer: Any) -> str:
-    return f"{type(optimizer).__name__} {[len(group['params']) for group in optimizer.param_groups]}"
 
 
 def _on_host(samples: list[Any]) -> Any:

@@ -8,9 +8,12 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import Any
 
+from .._checks.watch import ModuleWatch
+from .._session import verification
 from ..mesh import Mesh
-from . import portable
+from . import codes, portable, ranks, sharded
 from .channel import Channel
+from .comparison import Comparison, Unshared
 from .order import Order
 from .replica import Replica
 from .step import Batch, SharedStep, Step
@@ -38,7 +41,7 @@ class Sharing:
         """before is as for Order."""
         self._mesh = mesh
         self._session = mesh.session
-        self._channel = Channel(mesh.session.address)
+        self._channel = (Channel if mesh.ranks == 1 else ranks.Relay)(mesh.session.address)
         self.has_loader = loader is not None
         self._optimizers = optimizers
         self.order = Order(mesh, loader, before)
@@ -46,28 +49,49 @@ class Sharing:
         self.common = False  # the latest step has read the script's batch
         self.offers = mesh.session.clock.reading.sharing
         self.sizes: Callable[[Batch], Any] = lambda _: None  # reads a batch early, and returns the tokens of its rows
+        self.describe: Callable[[Batch], tuple[int, list[float]]] = self._describe  # a pass, and its samples
+        self._holders: list[Any] | None = None  # see open
+        self._comparison: Comparison | None = None
+        self._has_exchanged = False  # the state, in the current step
         self._upload: Upload | None = None
         self._continues = False  # the replica is as the agent's last instruction has left it
         self._copy: dict[str, Any] | None = None  # an instruction to load a state, until the loop has reached its step
 
-    def open(self) -> None:
-        """Prepare to share the loop's batches, unless it has declined."""
+    def open(self, holders: list[Any] | None = None) -> None:
+        """Prepare to share the loop's batches, unless it has declined.
+
+        A loop that divides its tasks among its ranks passes tensors in which all ranks then have the tasks' gradients.
+        Otherwise each rank trains every piece, with samples of its own, and the gradients are averaged.
+        """
         mesh = self._mesh
+        self._holders = holders
         if not self.offers:
             return
         if not mesh.session.clock.reading.sums:
             self.decline("its agent does not sum gradients, so upgrade starling")
+        elif holders is None and not self._is_replicated():
+            self.decline("with FSDP or DeepSpeed only the Hugging Face Trainer can, and divided layers rule it out")
         elif self.replica.keeps_layers:
             self.decline("it trains parameters that stay at this peer")
+        elif mesh.ranks > 1 and self.order.ranks_read_alike():
+            self.decline("its processes read the same samples")
         elif earlier := mesh.session.named_parts().get(PART):
             self.replica.counts.load_state_dict(earlier.state_dict())
         if self.offers and hasattr(mesh.state, "add"):
             mesh.state.add(**{PART: self.replica.counts})
+        if self.offers and mesh.ranks > 1:
+            self.order.align_ranks()
+        if self.offers and verification.compares() and isinstance(watch := mesh.session.watch, ModuleWatch):
+            self._comparison = Comparison(watch.module, self.replica.tensors)
+
+    def _is_replicated(self) -> bool:
+        kind = sharded.kind_for(self._mesh.session.watch.parts(), self._optimizers())
+        return kind is Replica and not hasattr(self._mesh.model, "division")  # only a Combined model has one
 
     @cached_property
     def replica(self) -> Replica:
-        """The state that peers have in common. A model of several processes has none."""
-        replica = Replica(self._mesh, self._optimizers)
+        """The state that peers have in common."""
+        replica = sharded.kind_for(self._mesh.session.watch.parts(), self._optimizers())(self._mesh, self._optimizers)
         replica.parts["order"] = self.order
         return replica
 
@@ -87,7 +111,10 @@ class Sharing:
         self._keep_copy()
         if self._copy and self._copy["head"]["step"] <= clock.origin + batch.number:
             self._copy = None
-        if not self.offers or not clock.skips or clock.unit.run:
+        if self._comparison:
+            self._comparison.begin_step()
+        self._has_exchanged = False
+        if not self.offers or not (clock.skips or clock.lacks_total) or clock.unit.run:
             self.close()
             step = Step(batch, common=False, offered=False)
         elif not is_attached:
@@ -111,8 +138,8 @@ class Sharing:
 
     def _offer(self, batch: Batch) -> Step:
         if self._upload is None or self._upload.vector.parts != batch.layout.parts:
-            vector = Vector(self.replica.parameters, self.replica.buffers(), batch.layout.parts)
-            self._upload = Upload(vector, self._channel)
+            vector = Vector(self._holders or self.replica.parameters, self.replica.buffers(), batch.layout.parts)
+            self._upload = Upload(vector, self._channel, may_overlap=self._mesh.ranks == 1)
         answer = self._copy or self._ask(batch, self._upload.vector, self._continues)
         if answer["action"] == "describe":
             self._continues = False
@@ -120,9 +147,13 @@ class Sharing:
         self._continues = answer["action"] not in ("whole", "alone")
         if answer.get("own_data") and self._session.coverage is not None:
             self._session.coverage.separate()
-        if not self._continues:
+        channel = self._channel
+        if answer["action"] == "alone" and verification.compares():
+            channel, answer = Unshared(), Unshared.task(batch.layout.parts)
+        elif not self._continues:
             return Step(batch, common=answer["action"] == "alone")
-        step = SharedStep(batch, self._session, self._channel, self.replica, self._upload)
+        step = SharedStep(batch, self._session, channel, self.replica, self._upload)
+        step.averages_ranks = self._holders is None and self._mesh.ranks > 1
         step.begin(answer, self._seed(batch))
         return step
 
@@ -130,7 +161,8 @@ class Sharing:
         """Without a probe, the answer is no sum, and nothing waits for a device."""
         clock = self._session.clock
         course = {"total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
-        coding = {"size": vector.size, "coded": vector.gradients.size, "min_bits": self.replica.min_bits()}
+        min_bits = codes.EXACT if verification.compares() else self.replica.min_bits()
+        coding = {"size": vector.size, "coded": vector.gradients.size, "min_bits": min_bits}
         fields: dict[str, Any] = {
             "offer": {**batch.layout._asdict(), **course, **coding},
             "step": clock.origin + batch.number,
@@ -139,14 +171,30 @@ class Sharing:
             "copies": self._channel.take_copies(),
         }
         if probes:
-            this_pass = zlib.crc32(f"{self.order.key} {clock.origin} {batch.epoch}".encode())
-            data = self.order.describe(batch.epoch).numbers
+            this_pass, data = self.describe(batch)
             fields["probe"] = {**self.replica.probe(), "data": data, "pass": this_pass}
             fields["sizes"] = self.sizes(batch)
         if probes and not self._continues:
             fields["origin"] = self.replica.checksum() << 32 | self.order.key | 1
-        with self._session.slowdown.waiting():
+        with self._session.slowdown.waiting(), verification.exchanging():
             return self._channel.ask("begin", b"", vector.memory if probes else None, **fields)
+
+    def _describe(self, batch: Batch) -> tuple[int, list[float]]:
+        this_pass = zlib.crc32(f"{self.order.key} {self._session.clock.origin} {batch.epoch}".encode())
+        return this_pass, self.order.describe(batch.epoch).numbers
+
+    def exchange_state(self) -> None:
+        """Give or take the state after a step. The ranks of a group must call this together, before their turn."""
+        self.before_optimizer()
+        step = self.step
+        if self._has_exchanged or step is None or not step.offered:
+            return
+        self._has_exchanged = True
+        self.replica.counts.depth += 1
+        if isinstance(step, SharedStep):
+            if any(ranks.gather(step.changes_frozen)):
+                self.decline("its micro-batches change frozen parameters; update a teacher after the optimizer's step")
+            self._continues = "head" in step.answer and self._pass_state(step.answer)
 
     def _keep_copy(self) -> None:
         if isinstance(self.step, SharedStep) and self.step.answer["action"] == "load":
@@ -165,8 +213,8 @@ class Sharing:
             self.step.finish()
 
     def before_turn(self) -> dict[str, Any]:
-        """Give or take the state, as all peers do at this point of their loops. Return fields for the message."""
-        self.before_optimizer()
+        """End the step, and return fields for the message."""
+        self.exchange_state()
         self._keep_copy()
         step, self.step = self.step, None
         if step is None and self._session.clock.stride:  # the script has trained on something else
@@ -174,17 +222,12 @@ class Sharing:
         if step is None or not step.offered:
             return {}
         counts = self.replica.counts
-        counts.depth += 1
         position = self._session.clock.origin + step.batch.number + 1 if step.common else 0
         if isinstance(step, SharedStep):
-            if step.changes_frozen:
-                self.decline("its micro-batches change frozen parameters; update a teacher after the optimizer's step")
-            head = step.answer.get("head")
-            self._continues = head is not None and self._pass_state(step.answer)
             position = 0
-            if head and self._continues:
-                position = head["step"]
-                counts.depth = head["depth"]
+            if self._continues:
+                position = step.answer["head"]["step"]
+                counts.depth = step.answer["head"]["depth"]
         if not self.offers:
             self.close()
             return {}

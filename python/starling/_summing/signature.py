@@ -53,10 +53,24 @@ def of(dataset: Any, indexes: list[Any]) -> Signature:
     fields: list[float] = []
     with suppress(Exception):  # a data set may be anything, and training must not fail here
         numbers += _exactly(len(dataset))
-        numbers += _exactly(np.array(indexes, np.int64).tolist()) if indexes else []
+        numbers += of_indexes(indexes) if indexes else []
         for first, second in zip(_fields(dataset, indexes), _fields(dataset, indexes)):
             fields += _sums(first) if first == second else [UNKNOWN] * 2
     return Signature(numbers + fields, bool(fields) and UNKNOWN not in fields)
+
+
+def of_indexes(indexes: list[Any]) -> list[float]:
+    """Describe some indexes, unless they are not integers."""
+    with suppress(Exception):  # a sampler may yield anything
+        return _exactly(np.array(indexes, np.int64).tolist())
+    return [UNKNOWN] * len(_exactly(0))
+
+
+def of_samples(samples: Any) -> list[float]:
+    """Describe the samples or micro-batches of a stream, which cannot be read twice."""
+    with suppress(Exception):  # as in of
+        return [min(leaf, 1e30) for leaf in islice(_leaves(samples), FIELDS)]
+    return []
 
 
 def _exactly(value: Any) -> list[float]:

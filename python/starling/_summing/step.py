@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from statistics import fmean
 from typing import Any, NamedTuple
 
 import torch
 
 from .._clock import slowdown
+from .._session import verification
 from .._session.session import Session
+from . import comparison, ranks
 from .channel import Channel
 from .replica import Replica
 from .upload import Upload
+
+ROUNDING = 1e-5  # of a sum of shares in float32
 
 
 class Layout(NamedTuple):
@@ -104,8 +110,8 @@ class Step:
                 self.end_work()
             self.submit(repeats=True)
 
-    def begin_work(self, piece: Piece) -> None:
-        """Prepare for the forward pass of a piece."""
+    def begin_work(self, *pieces: Piece) -> None:
+        """Prepare for the forward pass of a piece, or of several that the ranks of a group train at once."""
 
     def end_work(self) -> None:
         """Note that its backward pass is over."""
@@ -133,9 +139,14 @@ class SharedStep(Step):
         self._earlier = [p.grad for p in self._vector.parameters]  # they count once, with the batch's first part
         self._buffers = [b.clone() for b in replica.buffers()]
         self._began: float | None = None
+        self._work = 0.0
+        self._share: float | None = None
+        self._drawn = 0  # a checksum of the generators before the current piece, if a verification needs one
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
         self._frozen_pairs: list[tuple[Any, Any]] = []  # such samples before and after each piece
         self.changes_frozen = False  # a piece has done so, and the other peers will not learn of it
+        self.averages_ranks = False  # each rank of a group trains every piece, with samples of its own
+        self.lacks_parts = False  # the sum does not cover the batch
         self.answer: dict[str, Any] = {}  # the agent's last instruction
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
@@ -148,14 +159,20 @@ class SharedStep(Step):
             self._begin_task([])
         self._follow(answer, must_train=self.batch.layout.eager)
 
-    def begin_work(self, piece: Piece) -> None:
-        self._session.generators.seed(f"{self._seed} {self._place(piece)}")
+    def seed(self, piece: Piece) -> None:
+        """Give the generators states that depend only on a piece, and not on the peer that trains it."""
+        rank = self._session.mesh.rank if self.averages_ranks else 0
+        self._session.generators.seed(f"{self._seed} {self._place(piece) + rank * piece.of}")
+
+    def begin_work(self, *pieces: Piece) -> None:
+        self.seed(pieces[0])
         if self._left:  # or else the loop only needs something to do, and the result is discarded
-            self._left -= 1
-            self._parts += len(piece.parts)
+            self._left -= len(pieces)
+            self._parts += sum(len(piece.parts) for piece in pieces)
             if not self._left:
                 self._upload.overlap()
         self._frozen = self._replica.sample_frozen(self.batch.number)
+        self._drawn = self._session.generators.checksum() if verification.compares() else 0
         self._began = self._work_clock()
 
     def end_work(self) -> None:
@@ -165,6 +182,8 @@ class SharedStep(Step):
             self._vector.parameters[-1].detach().flatten()[:1].cpu()
         self._work += self._work_clock() - self._began
         self._began = None
+        if self._drawn and self._drawn != self._session.generators.checksum():
+            verification.note("noise")
         self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
 
     @contextmanager
@@ -186,6 +205,14 @@ class SharedStep(Step):
         """
         self._deviates |= len(trained.parts) != len(piece.parts) and not all_do
         self._surplus += len(trained.parts) - len(piece.parts)
+
+    def deviate(self, share: float, is_timed: bool) -> None:
+        """Note the share of the batch that the task has trained, if the loop cannot follow the parts exactly.
+
+        is_timed says that begin_work has preceded the forward pass.
+        """
+        self._share = share
+        self._pace = self._parts / self.batch.layout.parts / share if share and is_timed else 0
 
     def submit(self, repeats: bool) -> None:
         self.end_work()
@@ -220,53 +247,74 @@ class SharedStep(Step):
         self._parts = 0  # of the pieces that have begun
         self._surplus = 0  # these two follow from substitute
         self._deviates = False
+        self._share = None  # these two follow from deviate
+        self._pace = 1.0  # the time that the task would have taken, as a multiple of the work
         self._work = 0.0
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
         for p, earlier in zip(self._vector.parameters, self._earlier):
             p.grad = earlier.clone() if is_first and earlier is not None else None
 
+    def _trained(self) -> float:
+        """Return the share of the batch in the task's gradient. Peers may cut a short batch into other parts."""
+        if self._share is not None and self._parts:
+            return self._share
+        return (self._parts + self._surplus) / (self.batch.length * self.batch.layout.grain)
+
     def _send(self, repeats: bool) -> dict[str, Any]:
         vector, sections = self._vector, self._vector.sections
         for p in () if self._parts else vector.parameters:
             p.grad = None
+        if self.averages_ranks:
+            self._average_ranks()
         vector.begin_figures()
         vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
         self.changes_frozen = not all(torch.equal(*pair) for pair in self._frozen_pairs)
-        sections.trained[0] = self._parts + self._surplus
+        sections.trained[0] = self._trained()
         for place, loss in self._losses:
             sections.losses[place] = float(loss)
         for i, figure in enumerate(self.tally()):
             sections.tallies[i] = figure if self._parts else 0
-        with self._channel.copying():
+        with self._channel.copying(), verification.exchanging():
             rest = self._upload.finish()
         # Where no peer can repeat the task, an overflow must reach all scalers.
         is_suspect = not self._upload.is_finite and (self.batch.layout.repeats or not self._replica.has_scaler())
         is_timed = self._parts == self.answer["task"]["count"] and not self._left and not self._surplus
-        work = round(1e9 * self._work * slowdown.factor()) if is_timed else 0
+        work = round(1e9 * self._work * self._pace * slowdown.factor()) if is_timed else 0
         fields = {"work": work, "faulty": is_suspect or self._deviates or self._left > 0, "repeats": repeats}
-        with self._session.slowdown.waiting():
+        verification.spend("work", self._work * slowdown.factor())
+        with self._session.slowdown.waiting(), verification.exchanging():
             return self._channel.ask("submit", rest, vector.memory, **fields)
+
+    def _average_ranks(self) -> None:
+        """DistributedDataParallel may not have done that, because it waits for the last micro-batch of a step."""
+        ranks.add_gradients(self._vector.parameters, 1 / ranks.count())
+        losses = ranks.gather([float(loss) for _, loss in self._losses])
+        self._losses = [(place, fmean(each)) for (place, _), *each in zip(self._losses, *losses)]
 
     def _conclude(self) -> None:
         """Give the parameters their gradients. From here on, all peers draw the same random numbers."""
         self._session.generators.seed(self._seed)
         self._earlier = []
         vector, grain = self._vector, self.batch.layout.grain
-        trained, parts = self._parts + self._surplus, self.batch.length * grain
+        trained, parts = self._trained(), self.batch.length * grain
         if self.answer["action"] == "apply":
-            with self._channel.copying():
+            with self._channel.copying(), verification.exchanging():
                 vector.give_sum(self.answer["bits"])
             vector.give_buffers(self._replica.buffers())
-            trained = round(float(vector.sections.trained))
+            trained = float(vector.sections.trained)
             self.losses = vector.sections.losses[:parts].view(-1, grain).sum(1).tolist()
             self.tallies = vector.sections.tallies.tolist()
-            self._replica.counts.missed += max(parts - trained, 0)
+            missed = max(round(parts * (1 - trained)), 0)
+            self._replica.counts.missed += missed
+            self.lacks_parts = missed > 0
         else:
             for place, loss in self._losses:
                 self.losses[place // grain] += float(loss)
-        if 0 < trained != parts:
-            self._rescale(parts / trained)
+        if trained > 0 and not math.isclose(trained, 1, rel_tol=ROUNDING):
+            self._rescale(1 / trained)
+        if verification.compares():
+            verification.record(self.batch.number, comparison.sketch(vector.parameters))
         if all(p.grad is None for p in vector.parameters) and self._replica.has_scaler():  # it insists on a gradient
             for p in vector.parameters:
                 p.grad = torch.zeros_like(p) if p.requires_grad else None

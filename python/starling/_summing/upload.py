@@ -24,11 +24,12 @@ class Upload:
     are therefore compared again at the end. If one differs, all are sent anew, and none leaves early from then on.
     """
 
-    def __init__(self, vector: Vector, channel: Channel) -> None:
+    def __init__(self, vector: Vector, channel: Channel, may_overlap: bool = True) -> None:
         self.vector = vector
         self._channel = channel
         self._buckets = vector.gradients.buckets
-        self._overlaps = len(self._buckets) > 1 and hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
+        has_hooks = hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
+        self._overlaps = may_overlap and has_hooks and len(self._buckets) > 1
         self._on_host = vector.parameters[0].device.type == "cpu"  # elsewhere a copy waits for the backward pass
         self._hooks: list[Any] = []
         self._lock = threading.Lock()  # each device has a thread for its backward pass

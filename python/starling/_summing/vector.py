@@ -21,7 +21,7 @@ class Sections(NamedTuple):
     sparse: Any
     changes: Any  # the parts of the task, for a buffer that it has changed
     losses: Any  # at the first part of each piece
-    trained: Any  # one value: the parts of the task
+    trained: Any  # one value: the share of the batch in the task
     tallies: Any  # what else the loop adds up, such as tokens
 
 

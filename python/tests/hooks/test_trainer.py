@@ -79,3 +79,8 @@ def test_the_loss_of_skipped_steps_is_added_before_the_next_log():
 def test_a_trainer_that_keeps_its_mean_elsewhere_causes_a_warning(method):
     with warning_of(hooks.MEAN):
         getattr(hooks.Overrides(SimpleNamespace()), method)(1)
+
+
+def test_a_trainer_whose_loop_has_moved_is_not_restarted():
+    with warning_of(hooks.SIZES), hooks.restartable(SimpleNamespace(), print) as is_patched:
+        assert not is_patched

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from ..._auto import command, folders, trainers
@@ -13,12 +14,17 @@ def attach(module: Any) -> None:
     """Add MeshCallback to each Trainer that trains."""
 
     def train(original: Callable[..., Any], trainer: Any, *args: Any, **options: Any) -> Any:
+        restarts: AbstractContextManager[None] = nullcontext()
         if trainers.needs_callback(trainer.callback_handler.callbacks):
             command.claim("transformers", type(trainer).__name__)
             from ...huggingface import MeshCallback
+            from .sizes import Agreement
 
-            trainer.add_callback(MeshCallback())
-        with command.running(trainer):
+            callback, agreement = MeshCallback(), Agreement(trainer)
+            callback._after_joining = agreement.after_joining
+            trainer.add_callback(callback)
+            restarts = agreement.training()
+        with command.running(trainer), restarts:
             return original(trainer, *args, **options)
 
     def search(original: Callable[..., Any], *args: Any, **options: Any) -> Any:

@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
-import math
+import zlib
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from itertools import chain, cycle, islice
+from itertools import cycle, islice
+from operator import length_hint
 from typing import Any
 
 import torch
+import transformers
+from accelerate.utils import send_to_device
 
 from ..._clock import rates
+from ..._clock.units import rows_of
 from ..._hooks.trainer import Overrides
 from ..._loops import sharing
-from ..._summing.order import Pass
+from ..._summing import ranks, signature
 from ..._summing.sharing import Sharing
 from ..._summing.step import Batch, Layout, SharedStep, Step
 from ...mesh import Mesh
-from .. import callbacks
+from . import layouts, sizes
+from .group import Group
 from .logs import Logs
+from .reading import Epochs, Stream
 from .rows import Rows, Train
 
 
@@ -26,15 +32,16 @@ def obstacle(trainer: Any, loader: Any, mesh: Mesh) -> str:
     """Return why a Trainer cannot share its micro-batches, or an empty string."""
     if not hasattr(trainer, "get_batch_samples"):
         return "that needs transformers 4.46 or later"
-    if any(hasattr(trainer.args, name) for name in ("steps_per_generation", "num_generations")):
+    if sizes.generates(trainer.args):
         return "its trainer generates completions for several micro-batches at once"
-    return sharing.obstacle(mesh, loader)
+    return layouts.obstacle(trainer, transformers.__version__) or sharing.data_obstacle(mesh, loader)
 
 
 def layout_of(trainer: Any, loader: Any, share_rows: bool | None) -> Layout:
-    """Return the layout of a Trainer's steps. It offers rows until a trial rules them out."""
-    layout = sharing.layout_of(loader, trainer.args.gradient_accumulation_steps, splits=share_rows is not False)
-    return layout._replace(eager=False)
+    """Return the layout of a Trainer's steps on all ranks. It offers rows until a trial rules them out."""
+    micro_batches = trainer.args.gradient_accumulation_steps * ranks.count()
+    rows = rows_of(loader)
+    return Layout(micro_batches, micro_batches * rows, splits=share_rows is not False and rows > 1, eager=False)
 
 
 def _padded(batches: Iterable[Any], wanted: int) -> Iterator[Any]:
@@ -53,39 +60,52 @@ class TrainerBatches:
         self, mesh: Mesh, trainer: Any, overrides: Overrides, loader: Any, share_rows: bool | None, resumed: int
     ) -> None:
         """resumed is the step of the Trainer's own checkpoint, up to which it skips batches itself."""
-        self._mesh, self._trainer, self._loader = mesh, trainer, loader
+        self._trainer = trainer
         self._layout = layout_of(trainer, loader, share_rows)
-        self._rows = Rows(trainer, overrides, share_rows)
-        self._size = self._layout.micro_batches
-        self._per_epoch = math.ceil(len(loader) / self._size)
         self._sharing = Sharing(mesh, loader, lambda: [trainer.optimizer])
-        self._sharing.open()
-        self._logs = self._sharing.replica.parts["logs"] = Logs(trainer, overrides)
+        replica = self._sharing.replica
+        layout = layouts.layout_of(trainer, replica.parameters)
+        holders = layout.holders if layout else replica.parameters
+        self._sharing.open(holders)
+        self._rows = Rows(trainer, overrides, share_rows, holders)
+        self._logs = replica.parts["logs"] = Logs(trainer, overrides)
+        self._group = Group(layout, self._rows, self._logs) if layout else None
         if scaler := getattr(trainer.optimizer, "scaler", None):
-            self._sharing.replica.parts["scaler"] = scaler
+            replica.parts["scaler"] = scaler
         if rates.follows_loss(trainer.lr_scheduler):
-            self._sharing.replica.parts["scheduler"] = trainer.lr_scheduler
+            replica.parts["scheduler"] = trainer.lr_scheduler
+        self._source = self._source_of(mesh, loader, resumed)
         self._step: Step | None = None
-        self._order: int | None = self._sharing.order.key  # None: this peer's own
-        self._resumed = resumed if resumed % self._per_epoch and not trainer.args.ignore_data_skip else 0
-        self._common: Pass | None = None  # over the script's order, once that has begun
-        self._next = 0  # the step whose batch it yields next
-        self._epoch = 0  # that it reads
-        self._pass: Iterator[Any] | None = None  # replaces the Trainer's iterator for the rest of its pass
-        self._taken: list[Any] | None = None  # the micro-batches of the current step
-        self._batches: list[Any] = []  # what get_batch_samples has made of them
+        self._taken: list[Any] | None = None  # this rank's micro-batches of the current step
+        self._gathered: list[Any] | None = None  # those of all ranks
+        self._batches: list[Any] = []  # what get_batch_samples has made of the ones that it trains
         self._calls = 0  # of training_step that are left in it; 0 if each is passed on
         overrides.wrap("get_batch_samples", self._read)
         overrides.wrap("training_step", self._train)
+        if trainer.args.auto_find_batch_size:
+            overrides.wrap("get_train_dataloader", sizes.keeping_rows(trainer))
+
+    def _source_of(self, mesh: Mesh, loader: Any, resumed: int) -> Epochs | Stream:
+        args, order = self._trainer.args, self._sharing.order
+        size = args.gradient_accumulation_steps
+        if length_hint(loader):
+            return Epochs(mesh, loader, order, size, 0 if args.ignore_data_skip else resumed)
+        stream = Stream(mesh, loader, order, size, resumed if args.ignore_data_skip else 0)
+
+        def describe(batch: Batch) -> tuple[int, list[float]]:
+            return zlib.crc32(f"step {batch.number}".encode()), signature.of_samples(stream.peek(batch.number)[:1])
+
+        self._sharing.describe = describe
+        return stream
 
     @property
     def common_order(self) -> bool:
         """Whether the Trainer reads the same batches as those of the other peers."""
-        return self._order is not None
+        return self._source.is_common
 
     def begin_pass(self) -> None:
         """Prepare for a new iterator of the Trainer."""
-        self._common = self._pass = None
+        self._source.begin_pass()
 
     def _read(self, read: Callable[..., Any], iterator: Iterator[Any], wanted: int, *args: Any, **options: Any) -> Any:
         number = int(self._trainer.state.global_step)
@@ -93,60 +113,44 @@ class TrainerBatches:
             self._step = self._begin(number, iterator)
         step = self._step
         if not step.common:
-            self._use_order(None, step.batch)
             self._calls = 0
-            return read(_padded(islice(self._pass or iterator, wanted), wanted), wanted, *args, **options)
-        if (taken := self._take(iterator, step.batch)) is None:
+            return read(_padded(self._source.take_own(iterator, number, wanted), wanted), wanted, *args, **options)
+        is_shared = isinstance(step, SharedStep)
+        if not (taken := self._gather(iterator, step.batch) if is_shared else self._take(iterator, step.batch)):
             return [], None
-        self._batches, items = read(iter(taken), step.batch.length, *args, **options)
-        if len(self._batches) == wanted and not isinstance(step, SharedStep):
+        self._batches, items = read(iter(taken), len(taken), *args, **options)
+        if len(self._batches) == wanted and not is_shared:
             self._calls = 0
             return self._batches, items
         self._calls = wanted
-        return list(_padded(self._batches, wanted)), items
+        own = self._batches[ranks.own() % len(self._batches) :: ranks.count()] if is_shared else self._batches
+        return list(_padded(own, wanted)), items
 
     def _begin(self, number: int, iterator: Iterator[Any]) -> Step:
         if hasattr(self._trainer.optimizer, "train"):  # Schedule-Free has other parameters after an evaluation
             self._trainer.optimizer.train()
         if self._rows.obstacle:
             self._layout = self._layout._replace(splits=False)
-            if self._size == 1:
-                self._sharing.decline(f"a step has one micro-batch, and {self._rows.obstacle}")
-        epoch, index = divmod(number, self._per_epoch)
-        length = min(self._size, len(self._loader) - index * self._size)
-        self._taken = None
+            if self._layout.micro_batches == ranks.count():
+                self._sharing.decline(f"a step has one micro-batch for each process, and {self._rows.obstacle}")
+        self._taken = self._gathered = None
         self._sharing.sizes = partial(self._sizes, iterator)
-        return self._sharing.begin(Batch(self._layout, number, epoch, length))
+        return self._sharing.begin(Batch(self._layout, number, *self._source.place_of(number)))
 
     def _sizes(self, iterator: Iterator[Any], batch: Batch) -> Any:
-        return self._rows.sizes(batch.layout, self._take(iterator, batch) or [])
-
-    def _use_order(self, order: int | None, batch: Batch) -> None:
-        has_left_resumed_epoch = self._resumed and batch.epoch != self._resumed // self._per_epoch
-        if order == self._order and not has_left_resumed_epoch:
-            return
-        self._order = order
-        self._common = None
-        self._resumed = 0
-        if order is None:
-            callbacks.separate(self._loader, self._mesh, batch.number)
-        self._pass = chain(self._loader)  # begins with its first batch, after _take has set the order
+        return self._rows.sizes(batch.layout, self._gather(iterator, batch) or [])
 
     def _take(self, iterator: Iterator[Any], batch: Batch) -> list[Any] | None:
-        """Return the micro-batches of the step in the script's order, or None if the Trainer must begin a new pass."""
-        if self._taken:
-            return self._taken
-        self._use_order(self._sharing.order.key, batch)
-        if self._common is None:
-            self._next, self._resumed = self._resumed or batch.epoch * self._per_epoch, 0
-            self._epoch = batch.epoch
-            self._common = self._sharing.order.read(lambda: self._pass or iterator, batch.epoch)
-        if batch.epoch > self._epoch:
-            return None
-        skipped = max(batch.number - self._next, 0) * self._size
-        self._next = batch.number + 1
-        self._taken = self._common.take(skipped, batch.length)
+        """Return this rank's micro-batches of the step, or None if the Trainer must begin a new pass."""
+        self._taken = self._taken or self._source.take(iterator, batch.number)
         return self._taken
+
+    def _gather(self, iterator: Iterator[Any], batch: Batch) -> list[Any] | None:
+        """Return the same for all ranks."""
+        taken = self._take(iterator, batch)
+        if taken and ranks.count() > 1:
+            self._gathered = self._gathered or ranks.interleave(send_to_device(taken, "cpu"))[: batch.length]
+        return self._gathered or taken
 
     def _train(self, train: Callable[..., Any], model: Any, inputs: Any, *args: Any, **options: Any) -> Any:
         """Do all the work of a step in its last call, which the Trainer follows with the clipping."""
@@ -165,18 +169,24 @@ class TrainerBatches:
         if isinstance(step, SharedStep):
             model.train()  # as training_step would, even if this peer has no task
             return total.fill_(self._train_shared(run, step))
-        return sum(map(run, map(sharing.fresh, self._batches)), total)
+        for number, each in enumerate(self._batches, 1):
+            trainer.accelerator.sync_gradients = number == len(self._batches)  # DeepSpeed steps when that is set
+            total += run(sharing.fresh(each))
+        return total
 
     def _train_shared(self, train: Train, step: SharedStep) -> float:
         """Train this peer's tasks, and return the loss of the batch."""
         self._logs.begin(step)
-        self._rows.begin(step.batch, self._batches, ends_epoch=(step.batch.number + 1) % self._per_epoch == 0)
+        self._rows.begin(step.batch, self._batches, self._source.ends_epoch(step.batch.number))
+        if self._group:
+            self._group.train(train, step)
+            return self._logs.end(step)
         for asked in step.pieces(partial(self._rows.prepare, train)):
-            if asked.number >= len(self._batches):
+            if not self._rows.has(asked):
                 continue
             piece = self._rows.feasible(asked)
             step.substitute(asked, piece, all_do=not self._rows.has_rows(asked))
-            if (loss := self._rows.train(train, piece)) is not None:
-                step.record(piece, loss)
-                self._logs.take_metrics(piece, self._rows.share_of_labels(piece))
+            if self._rows.has_weight(piece):
+                step.record(piece, self._rows.train(train, piece))
+                self._logs.take_metrics([piece], self._rows.share_of_labels(piece))
         return self._logs.end(step)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
-from collections.abc import Sized
+from collections.abc import Callable, Sized
 from contextlib import suppress
 from typing import Any
 
@@ -20,7 +20,7 @@ log = logging.getLogger("starling")
 
 def can_follow(args: Any, optimizer: Any) -> bool:
     """Report whether the gain would have an effect. Some optimizers update the model during the backward pass."""
-    in_backward = args.deepspeed or any(word in str(args.optim).lower() for word in ("lomo", "layerwise"))
+    in_backward = any(word in str(args.optim).lower() for word in ("lomo", "layerwise"))
     return not in_backward and rates.adjustable([optimizer])
 
 
@@ -39,6 +39,8 @@ class TrainerClock:
         self._session = session
         self.gain = RateGain(session)
         self._scheduler = given["lr_scheduler"]
+        if type(self._scheduler).__name__ == "DeepSpeedSchedulerWrapper":  # its step does nothing
+            self._scheduler = self._scheduler.scheduler
         self._per_epoch = 0  # unknown for a stream
         if isinstance(given["train_dataloader"], Sized):
             with suppress(TypeError):
@@ -63,6 +65,14 @@ class TrainerClock:
         """Give the step the rate of the run's position, with the gain."""
         rates.advance(self._scheduler, self._held)
         self.gain.before_step(optimizer)
+
+    def step_engine(self, optimizer: Any, step: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        """Wrap the step of DeepSpeed's optimizer, which runs during the last backward pass."""
+        self.before_step(optimizer)
+        try:
+            return step(*args, **options)
+        finally:
+            self.gain.after_step()
 
     def after_step(self, state: Any, control: Any, loss: Any, peers: int) -> None:
         """Skip to the run's position, and ask for the work that was due on the way."""

@@ -50,13 +50,14 @@ class Logs:
         train = metrics.get("train") if isinstance(metrics, dict) else None
         return train if isinstance(train, dict) and all(isinstance(each, list) for each in train.values()) else {}
 
-    def take_metrics(self, piece: Piece, weight: float) -> None:
-        """Take the metrics and tokens of a piece from the trainer. weight is its share of the micro-batch's labels."""
+    def take_metrics(self, pieces: list[Piece], weight: float) -> None:
+        """Take the metrics and tokens of one call at all ranks. weight sums the pieces' shares of their labels."""
         taken = {}
         for name, values in self._metrics().items():
             if name != "num_tokens" and len(values) == self._lengths.get(name, 0) + 1 and is_figure(values[-1]):
-                taken[name] = values.pop() * (weight / piece.share)
-        self._figures.add(piece, taken)
+                taken[name] = values.pop() * (weight / sum(piece.share for piece in pieces))
+        for piece in pieces:
+            self._figures.add(piece, taken)
         if hasattr(self._trainer, TOKENS):
             self._task_tokens += getattr(self._trainer, TOKENS) - self._tokens
             setattr(self._trainer, TOKENS, self._tokens)

@@ -27,9 +27,10 @@ class Rows:
     the same micro-batch. If one cannot be divided, the piece with its first row stands for all of it.
     """
 
-    def __init__(self, trainer: Any, overrides: Overrides, declared: bool | None) -> None:
-        """declared is the script's share_rows."""
+    def __init__(self, trainer: Any, overrides: Overrides, declared: bool | None, holders: list[Any]) -> None:
+        """declared is the script's share_rows. The holders get the gradients."""
         self._trainer = trainer
+        self._holders = holders
         self._declared = declared
         self._outcome = Outcome(trims=declared is None and not trainer.args.torch_compile)  # other shapes recompile
         self._tried: set[str] = set()  # traits
@@ -73,11 +74,20 @@ class Rows:
             return
         while not self.obstacle and (untried := [b for b in self._batches if b.is_divisible and not self._is_tried(b)]):
             batch = max(untried, key=lambda each: (len(each.traits - self._tried), -each.width))
-            outcome = Trial(self._trainer, partial(self._train_rows, train), batch).run(self._outcome)
+            outcome = Trial(self._trainer, self._holders, partial(self._train_rows, train), batch).run(self._outcome)
             if outcome is None:
                 return
             self._outcome = outcome
             self._tried |= batch.traits
+
+    def has(self, piece: Piece) -> bool:
+        """Report whether the step has the micro-batch of a piece. A loader may end sooner than it says."""
+        return piece.number < len(self._batches)
+
+    def may_divide(self, piece: Piece) -> bool:
+        """Report whether any rows of a piece can be trained by themselves."""
+        batch = self._batches[piece.number]
+        return not self.obstacle and batch.is_divisible and bool(self._declared or self._is_tried(batch))
 
     def has_rows(self, piece: Piece) -> bool:
         """Report whether only a trial could keep the micro-batch of a piece from being divided."""
@@ -85,20 +95,23 @@ class Rows:
 
     def feasible(self, piece: Piece) -> Piece:
         """Return what this peer trains for a piece. That may be no rows."""
-        batch = self._batches[piece.number]
         if piece.is_whole:
             return piece
-        if not self.obstacle and batch.is_divisible and (self._declared or self._is_tried(batch)):
+        if self.may_divide(piece):
             return piece._replace(trims=piece.trims and self._outcome.trims and "padding" in self._tried)
         return Piece(piece.number, range(piece.of if 0 in piece.parts else 0), piece.of)
 
+    def has_weight(self, piece: Piece) -> bool:
+        """Report whether a feasible piece counts in the loss of its batch."""
+        batch = self._batches[piece.number]
+        return piece.is_whole or bool(piece.parts and batch.weight(piece.parts, self._outcome.weighting))
+
     def train(self, train: Train, piece: Piece) -> Any:
-        """Train a feasible piece and return its loss, or None if it has no weight in that of the batch."""
+        """Train a feasible piece, and return its loss."""
         batch = self._batches[piece.number]
         if piece.is_whole:
             return train(fresh(batch.inputs))
-        if not piece.parts or not (weight := batch.weight(piece.parts, self._outcome.weighting)):
-            return None
+        weight = batch.weight(piece.parts, self._outcome.weighting)
         return self._train_rows(train, batch.select(piece.parts, piece.trims), piece.share, weight)
 
     def share_of_labels(self, piece: Piece) -> float:

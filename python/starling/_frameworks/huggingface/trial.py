@@ -32,12 +32,12 @@ class Outcome(NamedTuple):
 class Trial:
     """One trial. It changes the random generators, and nothing else."""
 
-    def __init__(self, trainer: Any, train: Train, batch: MicroBatch) -> None:
+    def __init__(self, trainer: Any, holders: list[Any], train: Train, batch: MicroBatch) -> None:
         self._trainer = trainer
         self._train = train
         self._batch = batch
-        self._parameters = [p for p in trainer.model.parameters() if p.requires_grad]
-        has_tf32 = self._parameters[0].is_cuda  # convolutions use it by default
+        self._parameters = [p for p in holders if p.requires_grad or not isinstance(p, torch.nn.Parameter)]
+        has_tf32 = trainer.args.device.type == "cuda"  # convolutions use it by default
         self._tolerance = HALF_TOLERANCE if has_tf32 else FLOAT32_TOLERANCE
         self._obstacle = ""
 
@@ -76,6 +76,7 @@ class Trial:
         """Return a sample of the gradient on the host."""
         trainer = self._trainer
         snapshot = Snapshot(trainer.model, trainer, trainer.state)
+        earlier = [p.grad for p in self._parameters]
         try:
             for p in self._parameters:
                 p.grad = None
@@ -84,6 +85,8 @@ class Trial:
             return torch.cat([_sample(p).cpu().double() for p in self._parameters])
         finally:
             snapshot.restore()
+            for p, gradient in zip(self._parameters, earlier):
+                p.grad = gradient
 
     @contextmanager
     def _observing(self) -> Iterator[None]:

@@ -21,6 +21,8 @@ def obstacle(trainer: Any, loaders: list[Any], mesh: Mesh) -> str:
     """Return why a Trainer cannot share its micro-batches, or an empty string."""
     if not trainer.lightning_module.automatic_optimization:
         return "it steps its optimizers itself"
+    if "deepspeed" in type(trainer.strategy).__name__.lower():
+        return "with DeepSpeed only the Hugging Face Trainer can"
     if len(loaders) > 1 or trainer.reload_dataloaders_every_n_epochs:
         return "it reads several loaders"
     if hasattr(loaders[0], "state_dict"):
@@ -44,7 +46,7 @@ class LightningBatches:
         self._loader = loader
         self._sharing = Sharing(mesh, loader, lambda: list(trainer.optimizers), before)
         self._sharing.open()
-        parts = self._sharing.replica.parts
+        parts = self._sharing.replica.parts if self._sharing.offers else {}
         if scaler := getattr(trainer.precision_plugin, "scaler", None):
             parts["scaler"] = scaler
         for i, config in enumerate(trainer.lr_scheduler_configs):

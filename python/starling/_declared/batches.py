@@ -1,0 +1,123 @@
+"""Decides which batches of a script's loaders are divided, and to which of them a backward pass belongs.
+
+A batch is divided only if the script is expected to train on it. If that proves wrong at the start of a pass, a later
+batch has the rows that were left out, so an evaluation sees all.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import Any
+
+import torch
+
+from .._hooks.fetching import Draw
+from .._session import verification
+from .._session.generators import global_states
+from .order import Order
+from .passes import Pass, Portion, Start, whole
+from .steps import Steps
+
+
+class Batches:
+    """The loaders of one process."""
+
+    def __init__(self, prepare: Callable[[], Steps | None]) -> None:
+        """prepare is called before each batch that may be for training, and returns the steps once there are any."""
+        self.order = Order()
+        self.current: Pass | None = None  # of the last backward pass
+        self.is_ambiguous = False  # several loaders were being read before that
+        self._prepare = prepare
+        self._ahead: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()  # by loader for training
+        self._evaluated: weakref.WeakSet[Any] = weakref.WeakSet()  # those of them that it also reads without training
+        self._asked: list[Pass] = []  # for a batch, since the last backward pass
+
+    @property
+    def has_trained(self) -> bool:
+        """Whether an optimizer step has followed a batch."""
+        return bool(self._ahead)
+
+    def next(self, this: Pass, draw: Callable[[bool], Draw]) -> Any:
+        """Return what an iterator yields next."""
+        may_train = torch.is_grad_enabled()
+        joined = self._prepare() if may_train else None
+        steps = joined if joined and self._is_expected_to_train(this, joined) else None
+        if may_train and this not in self._asked:
+            self._asked.append(this)
+        try:
+            drawn = draw(self.order.is_repeatable and not verification.compares())
+        except StopIteration:
+            return self._end(this, steps)
+        portion = whole(drawn.size)
+        if steps and drawn.size:
+            self.order.note(drawn)
+            portion = steps.portion(drawn.size)
+        elif may_train and not joined and not this.portions:
+            this.start = Start(this.loader, global_states(), drawn.size, drawn.indexes or [])
+        this.portions.append(portion)
+        this.collate = drawn.collate
+        if this.withheld and not steps:
+            return drawn.collate([*this.take_withheld(), *drawn.read(portion.rows)])
+        if not this.trains and len(portion.rows) < drawn.size:
+            this.withheld.append(partial(drawn.read, [row for row in range(drawn.size) if row not in portion.rows]))
+        return drawn.collate(drawn.read(portion.rows))
+
+    def differentiate(self) -> Portion:
+        """Return the portion to which a backward pass belongs."""
+        asked, self._asked = [each for each in self._asked if each.portions], []
+        if asked:
+            self.is_ambiguous = sum(not each.has_ended for each in asked) > 1
+            self.current = max(reversed(asked), key=lambda each: (not each.has_ended, each.trains))
+        if self.current is None:
+            return whole(0)
+        return self.current.differentiate(self._ahead.get(self.current.loader))
+
+    @property
+    def is_fresh(self) -> bool:
+        """Whether the script has asked for a batch since the last backward pass."""
+        return bool(self._asked)
+
+    def confirm(self) -> None:
+        """Note that an optimizer has stepped. A backward pass alone may belong to an evaluation, as of robustness."""
+        if self.current is not None and not self.is_ambiguous:
+            self._ahead.setdefault(self.current.loader, self.current.ahead)
+
+    def _is_expected_to_train(self, this: Pass, steps: Steps) -> bool:
+        if this.loader not in self._ahead:
+            return False
+        if this.trains:
+            return True
+        if len(this.portions) > self._ahead[this.loader]:  # the first batch has had no backward pass
+            self._evaluated.add(this.loader)
+        return this.loader not in self._evaluated and steps.is_in_training_mode()
+
+    def _end(self, this: Pass, steps: Steps | None) -> Any:
+        """Return the rows that a pass still owes, or end it."""
+        if this.withheld and not steps:
+            return this.collate(this.take_withheld())
+        was_running, this.has_ended = not this.has_ended, True
+        if steps and was_running and self._ahead[this.loader]:  # its last batch is yet to be trained
+            steps.begin()
+        elif steps:
+            steps.end_pass()
+        raise StopIteration
+
+
+class Reader:
+    """Passes the calls of one iterator on."""
+
+    def __init__(self, batches: Batches, loader: Any) -> None:
+        self._batches = batches
+        self._pass = Pass(loader)
+
+    def restart(self) -> None:
+        self._pass = Pass(self._pass.loader)
+
+    def drawing(self) -> AbstractContextManager[None]:
+        return self._batches.order.drawing()
+
+    def next(self, draw: Callable[[bool], Draw]) -> Any:
+        return self._batches.next(self._pass, draw)

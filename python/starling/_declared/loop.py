@@ -1,0 +1,200 @@
+"""Follows the backward passes and the optimizers of a script, and joins the run after its first step."""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import sys
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._auto import command
+from .._hooks import backward, fetching, gradients, step
+from .._hooks.patches import around
+from .._session import verification
+from .._session.stopping import Stopped
+from .._summing import ranks
+from .._summing.replica import parameters_of
+from . import joining, refusals
+from .batches import Batches, Reader
+from .models import Calls
+from .refusals import Doubts, refuse
+from .steps import Steps
+
+log = logging.getLogger("starling")
+
+MAX_STEPS_ON_FIRST_BATCH = 32  # the critic of a GAN takes several
+NEW_PARAMETERS = (
+    "an optimizer trains parameters that the first step did not, and a run has one model, so each peer trains on "
+    "alone: to finish sooner, train that model in a command of its own"
+)
+FEWER_ROWS = "starling: with --loss, a batch has only this peer's rows, so the loop must accept any number of them"
+
+
+def scaler_class() -> Any:
+    """Return the class of all gradient scalers. Before version 2.3, PyTorch has only that for CUDA."""
+    return getattr(torch.amp, "GradScaler", None) or vars(torch.cuda.amp)["GradScaler"]
+
+
+class Loop:
+    """The training loop of one process."""
+
+    def __init__(self, is_sum: bool) -> None:
+        self._is_sum = is_sum
+        self._batches = Batches(self._before_batch)
+        self._calls = Calls()
+        self._doubts = Doubts()
+        self._optimizers: list[weakref.ref[Any]] = []  # that have stepped
+        self._steps: Steps | None = None  # while it takes part in the run
+        self._is_patched = False
+        self._is_aside = False  # it is joining, or has left the run
+        self._is_in_backward = False
+        self._passes_in_step: int | None = None  # backward passes since an optimizer's step began; None outside one
+        self._scales = False  # the loss of a backward pass is not the script's
+
+    def install(self) -> None:
+        """Patch PyTorch."""
+        around(torch.optim.Optimizer, "__init__", self._create_optimizer)
+        around(scaler_class(), "scale", self._scale)
+        follows = backward.follow(self._after_backward, self._before_backward) is not None
+        self._is_patched = follows and fetching.intercept(self._reader_of) and gradients.before_use((), self._sum)
+        gradients.release()
+
+    def _applies(self) -> bool:
+        return not self._is_aside and not fetching.is_worker() and command.may_attach()
+
+    # Loaders.
+
+    def _reader_of(self, loader: Any) -> Reader | None:
+        return Reader(self._batches, loader) if self._applies() else None
+
+    def _before_batch(self) -> Steps | None:
+        if self._is_aside:
+            return None
+        if self._steps is None and self._batches.has_trained and self._is_patched:
+            self._join()
+        if self._steps is None:
+            self._calls.open()
+        else:
+            self._turn(self._steps)
+        return self._steps
+
+    # Backward passes.
+
+    def _scale(self, original: Callable[..., Any], scaler: Any, *args: Any, **options: Any) -> Any:
+        self._scales |= scaler.is_enabled()
+        return original(scaler, *args, **options)
+
+    def _before_backward(self, loss: Any) -> None:
+        if not self._applies():
+            return
+        self._is_in_backward = True
+        if self._passes_in_step is not None:
+            self._passes_in_step += 1
+            if self._passes_in_step > 1:
+                refuse(refusals.CLOSURE)
+        is_fresh = self._batches.is_fresh
+        portion = self._batches.differentiate()
+        if is_fresh:
+            self._doubts.note(refusals.TWO_LOADERS, self._batches.is_ambiguous)
+        if steps := self._steps:
+            gradients.release()
+            steps.reuses_batches |= steps.is_summed and not is_fresh
+            self._turn(steps)
+            is_known = getattr(loss, "numel", int)() == 1 and not self._scales
+            steps.before_backward(portion, loss if is_known else None)
+
+    def _after_backward(self) -> None:
+        self._is_in_backward = False
+        if self._steps:
+            gradients.before_use(self._steps.ids, self._sum)
+
+    def _sum(self) -> None:
+        gradients.release()
+        steps, this = self._steps, self._batches.current
+        if steps and this and steps.sum(ends_pass=this.has_ended):
+            self._doubts.note(refusals.MASTERS, not steps.has_had_gradients)
+            self._doubts.note(refusals.KEPT_BATCHES, steps.lacks_rows and this.replays)
+
+    def _turn(self, steps: Steps) -> None:
+        steps.turn()
+        if steps.mesh.session.stopped:
+            raise Stopped
+
+    # Optimizers.
+
+    def _create_optimizer(self, original: Callable[..., None], optimizer: Any, *args: Any, **options: Any) -> None:
+        original(optimizer, *args, **options)
+        if self._applies():
+            step.replace(optimizer, self._before_step, self._after_step)
+
+    def _stepping(self) -> list[Any]:
+        """Return the optimizers that have stepped, and still exist."""
+        return [optimizer for reference in self._optimizers if (optimizer := reference()) is not None]
+
+    def _before_step(self, optimizer: Any) -> bool:
+        if not self._applies():
+            return True
+        if self._is_in_backward:
+            refuse(refusals.IN_BACKWARD)
+        if optimizer not in self._stepping():
+            self._optimizers.append(weakref.ref(optimizer))
+        self._passes_in_step = 0
+        if steps := self._steps:
+            self._sum()
+            if any(p.grad is not None and id(p) not in steps.ids for p in parameters_of(optimizer)):
+                self._leave(steps)
+        elif verification.is_wanted():  # the peers must compare their gradients at the initial weights
+            self._after_step(optimizer, None)
+            return False
+        return True
+
+    def _after_step(self, optimizer: Any, _loss: Any) -> None:
+        if self._passes_in_step is None:  # it has wrapped another optimizer
+            return
+        self._passes_in_step = None
+        self._batches.confirm()
+        if self._steps is None and not self._is_aside and optimizer is self._stepping()[0]:
+            this = self._batches.current
+            has_batch = self._is_patched and this is not None and not this.has_ended
+            why = refusals.NO_LOADER if self._is_patched else refusals.NO_HOOK
+            self._doubts.note(why, True, MAX_STEPS_ON_FIRST_BATCH if has_batch else refusals.PATIENCE)
+
+    # The run.
+
+    def _join(self) -> None:
+        this = self._batches.current
+        if this is None or this.start is None:
+            return
+        trained = [p for each in self._stepping() for p in parameters_of(each) if p.requires_grad]
+        model = self._calls.model_of(trained)
+        self._calls.close()
+        self._is_aside = True  # the signature of the data may need a loader
+        self._batches.order.begin(this.start)
+        self._steps = steps = joining.join(model, self._stepping, this.start, self._is_sum)
+        self._is_aside = False
+        steps.sharing.describe = lambda _: self._batches.order.describe()
+        atexit.register(_finish, steps)
+
+    def _leave(self, steps: Steps) -> None:
+        """End the run, and leave the rest of the script as it is."""
+        log.warning(NEW_PARAMETERS)
+        steps.turn()
+        steps.mesh.close()
+        self._steps = None
+        self._is_aside = True
+
+
+def _finish(steps: Steps) -> None:
+    """Count the last step. This runs before the mesh closes."""
+    gradients.release()
+    mesh, error = steps.mesh, getattr(sys, "last_value", None)
+    if error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped:
+        if ranks.count() == mesh.ranks:  # or else the script has destroyed its process group
+            steps.sum(ends_pass=True)  # batches without an optimizer step have still changed the buffers
+        steps.turn()
+    elif isinstance(error, (RuntimeError, ValueError, IndexError)) and mesh.steps < refusals.PATIENCE:
+        print(FEWER_ROWS, file=sys.stderr)

@@ -1,0 +1,50 @@
+"""Finds the model of an optimizer among the modules that the script calls."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+from torch import nn
+
+
+class Calls:
+    """Records the modules that run, between open and close."""
+
+    def __init__(self) -> None:
+        self._modules: dict[int, nn.Module] = {}  # in the order of their first calls, and so the outer ones first
+        self._hook: Any = None
+
+    def open(self) -> None:
+        """Begin to record, unless that has begun."""
+        if self._hook is None:
+            record = torch.compiler.disable(self._record) if hasattr(torch, "compiler") else self._record
+            self._hook = nn.modules.module.register_module_forward_pre_hook(record)
+
+    def close(self) -> None:
+        """Forget the modules."""
+        if self._hook is not None:
+            self._hook.remove()
+        self._hook = None
+        self._modules = {}
+
+    def _record(self, module: nn.Module, _: Any) -> None:
+        self._modules.setdefault(id(module), module)
+
+    def model_of(self, parameters: list[Any]) -> nn.Module:
+        """Return one module that has all of some parameters."""
+        left = {id(p): p for p in parameters}
+        parts: list[nn.Module] = []
+        for module in self._modules.values():
+            if [left.pop(id(p)) for p in module.parameters() if id(p) in left]:
+                parts.append(module)
+        if left:  # such as a temperature, or those of a module whose forward the script calls by name
+            parts.append(nn.ParameterList())
+            for i, p in enumerate(left.values()):
+                parts[-1].register_parameter(str(i), p)
+        return parts[0] if len(parts) == 1 else nn.ModuleList(parts)
+
+
+def normalises_rows(model: nn.Module) -> bool:
+    """Report whether a model has a layer that needs several rows."""
+    return any(isinstance(layer, nn.modules.batchnorm._BatchNorm) for layer in model.modules())

@@ -1,0 +1,98 @@
+"""The passes of a script over its loaders, and the rows that this peer takes of their batches."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+MAX_AHEAD = 3  # batches that a wrapper may read before the one that it yields; more are skipped ones
+CACHED = 1024  # portions; a pass keeps that of each batch, and may never end
+
+
+class Start(NamedTuple):
+    """The first batch of a pass."""
+
+    loader: Any
+    states: list[Any]  # of the global generators, after it was drawn
+    size: int
+    indexes: list[Any]
+
+
+class Portion(NamedTuple):
+    """This peer's part of a batch."""
+
+    rows: range
+    of: int
+    counts: bool = True  # or else the rows only give the script something to do
+    is_common: bool = False  # all peers have all rows
+
+    @property
+    def size(self) -> float:
+        """The share of the batch's rows."""
+        return len(self.rows) / self.of if self.of else 1.0
+
+
+@lru_cache(CACHED)
+def whole(size: int) -> Portion:
+    """Return a batch that is not divided."""
+    return Portion(range(size), size, is_common=True)
+
+
+@lru_cache(CACHED)
+def portion_of(size: int, parts: range, of: int, least: int) -> Portion:
+    """Return the rows for some of the parts of a step. The portions of all parts are disjoint, and cover the batch.
+
+    A portion has at least least rows. One that would be empty has rows that do not count.
+    """
+    groups = max(size // least, 1)
+    start, stop = (part * groups // of * size // groups for part in (parts.start, parts.stop))
+    return Portion(range(start, stop), size) if start < stop else Portion(range(size // groups), size, counts=False)
+
+
+class Pass:
+    """One iteration over a loader.
+
+    Wrappers such as that of accelerate read ahead, so a backward pass need not belong to the latest batch.
+    """
+
+    def __init__(self, loader: Any) -> None:
+        self.loader = loader
+        self.start: Start | None = None  # only before the script has joined
+        self.collate: Callable[[Any], Any] = list  # of its loader
+        self.ahead = 0  # the batches that a wrapper reads before the one that it yields, once it trains
+        self.portions: list[Portion] = []  # of all its batches so far
+        self.has_ended = False
+        self.trains = False  # the script has differentiated one of its batches
+        self.withheld: list[Any] = []  # functions that return the other peers' samples, until it trains
+        self._cursor = -1  # the batch of the last backward pass
+        self._asked = 0  # for a batch, at that time
+
+    @property
+    def asked(self) -> int:
+        """How often the script has asked for a batch."""
+        return len(self.portions) + self.has_ended
+
+    @property
+    def replays(self) -> bool:
+        """Whether the script trains on batches that it has kept, as itertools.cycle does."""
+        return self._cursor >= len(self.portions)
+
+    def take_withheld(self) -> list[Any]:
+        """Return the samples that its batches have lacked."""
+        withheld, self.withheld = self.withheld, []
+        return [sample for read in withheld for sample in read()]
+
+    def differentiate(self, ahead: int | None) -> Portion:
+        """Return the portion to which a backward pass belongs. ahead is that of an earlier pass, if there was one."""
+        if not self.trains:
+            drawn = self.asked - 1
+            self.ahead = ahead if ahead is not None else drawn if drawn <= MAX_AHEAD else 0
+        if self.asked > self._asked:
+            self._cursor = max(self.asked - 1 - self.ahead, 0)
+        elif self.has_ended and self._cursor != len(self.portions) - 1:  # the last batch may have several passes
+            self._cursor += 1
+        self._asked = self.asked
+        self.trains = True
+        self.withheld = []
+        return self.portions[self._cursor % len(self.portions)]

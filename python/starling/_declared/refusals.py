@@ -1,0 +1,62 @@
+"""The reasons for which a loop cannot train under --loss."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import NoReturn
+
+from .._auto import command
+from ..link import Refused
+from ..mesh import Mesh
+
+PATIENCE = 3  # steps that show a loop to be unfit; libraries take single steps to create an optimizer's state
+
+NO_HOOK = "--loss does not work with this version of PyTorch: use a tested one, or leave the option out for the edits"
+NO_LOADER = (
+    "--loss divides the batches of a DataLoader, and this loop takes its steps without reading one and calling "
+    "backward: leave the option out, and Starling names the lines to edit"
+)
+NO_SAMPLES = "this loader does not collate samples, so --loss cannot divide its batches: give it a batch_size"
+FEW_ROWS = "--loss needs batches of at least {} rows for this model, and they have {}: raise that, or leave --loss out"
+TWO_LOADERS = "each step of this loop reads two loaders, and --loss can divide only one: let one data set return both"
+KEPT_BATCHES = (
+    "this loop keeps its batches, as itertools.cycle does, so a lost peer's rows would never be trained again: "
+    "read the loader anew in each epoch"
+)
+CLOSURE = "this optimizer needs the whole loss or several gradients within a step: choose another, or leave --loss out"
+IN_BACKWARD = "this optimizer steps during the backward pass, before the gradients can be summed: turn that off"
+MASTERS = (
+    "backward does not reach this optimizer's parameters, as with master weights, so --loss cannot sum their "
+    "gradients: use torch.autocast instead"
+)
+SHARDED = "--loss cannot sum the gradients of FSDP or DeepSpeed: use DDP, or one process with --peers gpus"
+PRIVATE = "Opacus clips the gradient of each row, so it cannot be used with --loss: use starling.wrap"
+NO_SHARING = "--loss needs peers that share batches, which the run's settings rule out: leave out --set"
+OTHER_RANKS = (
+    "this host has another number of processes than the first, so their batches differ: start one process, and add "
+    "--peers gpus"
+)
+NO_JOINING = (
+    "a loop under --loss cannot skip to step {}, so it can neither join this run nor resume it: other peers train on "
+    "without this one; to begin anew, add --fresh, with the script's own option to resume if it has one"
+)
+
+
+def refuse(why: str) -> NoReturn:
+    """End the script. Its agent neither takes that for the end of the run, nor starts it again."""
+    if Mesh.current is not None:
+        Mesh.current.close(Refused("model", why))
+    command.refuse(why)
+
+
+class Doubts:
+    """Counts how often in a row each reason has held."""
+
+    def __init__(self) -> None:
+        self.counts: Counter[str] = Counter()
+
+    def note(self, why: str, holds: bool, patience: int = PATIENCE) -> None:
+        """End the script if a reason has held too often."""
+        self.counts[why] = self.counts[why] + 1 if holds else 0
+        if self.counts[why] >= patience:
+            refuse(why)

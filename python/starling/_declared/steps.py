@@ -1,0 +1,146 @@
+"""The shared steps of a loop that has joined the run. A step ends when the script first uses a gradient."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from statistics import fmean
+from typing import Any
+
+from .._loops.gain import GradientScale
+from .._summing.sharing import Sharing
+from .._summing.step import Batch, Layout, Piece, SharedStep, Step
+from ..mesh import Mesh
+from .passes import Portion, portion_of, whole
+
+MAX_PARTS = 4096  # of a step; each needs a value in the vector
+
+
+class Steps:
+    """Call portion for each batch, before_backward for each backward pass, and then sum. turn ends the step."""
+
+    def __init__(self, mesh: Mesh, optimizers: Callable[[], list[Any]], rows: int, least: int, is_sum: bool) -> None:
+        """A batch usually has rows rows, and a portion needs least. is_sum says that the loss is no mean."""
+        self.mesh = mesh
+        self._least = least
+        self._is_sum = is_sum
+        self._layout = Layout(1, min(rows, MAX_PARTS), splits=True, repeats=False)
+        mesh.session.clock.begin_without_total()
+        self.sharing = Sharing(mesh, None, optimizers)
+        self.sharing.has_loader = True
+        self.sharing.open()
+        self._parameters = self.sharing.replica.parameters
+        self.ids = set(map(id, self._parameters))
+        self._modes = self._current_modes()  # in the last backward pass
+        self.reuses_batches = False  # a batch has several sums, as in a GAN
+        self._scale = GradientScale()
+        self._number = 0
+        self._step: Step | None = None
+        self._piece = Piece(0, range(0), 1)  # of that step; it has no parts if the step does not need this peer
+        self._shares: list[float] = []  # of the batches of its backward passes
+        self._losses: list[Any] = []
+        self._earlier: list[Any] = []  # the gradients before the first of those
+        self._is_timed = False  # the step has begun before its first forward pass
+        self.is_summed = False
+        self.has_had_gradients = False  # a backward pass has reached the parameters
+        self.lacks_rows = False  # the last sum did not cover its batches
+
+    def is_in_training_mode(self) -> bool:
+        """Report whether the model's modes are those of the last backward pass."""
+        return self._modes == self._current_modes()
+
+    def _current_modes(self) -> list[bool]:
+        watch: Any = self.mesh.session.watch
+        return [watch.module.training, *(part.training for part in watch.module.children())]
+
+    def begin(self) -> None:
+        """Ask for a task, unless the step has one."""
+        self.turn()
+        if self._step is not None:
+            return
+        gradients = self._take_gradients()  # the script may still read them, so the step must leave them alone
+        self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
+        self._add_gradients(gradients)
+        (piece,) = step.task
+        step.begin_work(piece)
+        self._is_timed = True
+        is_needed = not isinstance(step, SharedStep) or step.answer["action"] == "train"
+        self._piece = piece if is_needed else piece._replace(parts=range(0))
+
+    def portion(self, size: int) -> Portion:
+        """Return this peer's rows of a batch."""
+        self.begin()
+        if not isinstance(self._step, SharedStep):
+            return whole(size)
+        parts = self._piece.parts
+        return portion_of(size, range(parts[0], parts[-1] + 1) if parts else range(0), self._piece.of, self._least)
+
+    def before_backward(self, portion: Portion, loss: Any) -> None:
+        """Weigh the gradients of a backward pass. loss may be None."""
+        self.turn()
+        if self._step is None:
+            self.begin()
+            self._is_timed = False
+        self._modes = self._current_modes()
+        if not self._shares:
+            self._earlier = self._take_gradients()
+        if not isinstance(self._step, SharedStep):  # the batch was divided while it was read ahead
+            share = 1.0
+        elif portion.is_common:
+            share = self._piece.share
+        else:
+            share = portion.size * portion.counts
+        factor = share / portion.size if self._is_sum else share
+        self._scale.scale([p for p in self._parameters if p.requires_grad], factor)
+        self._shares.append(share)
+        if loss is not None:
+            self._losses.append(loss.detach().float().reshape(()) * factor)
+
+    def sum(self, ends_pass: bool) -> bool:
+        """Replace this peer's gradients by those of all. Report whether there was a backward pass to sum."""
+        step, shares = self._step, self._shares
+        if step is None or not shares:
+            return False
+        self._shares = []
+        self._scale.release()
+        self.has_had_gradients = self.has_had_gradients or any(p.grad is not None for p in self._parameters)
+        losses, self._losses = self._losses, []
+        loss = sum(losses) / len(losses) if losses else None
+        if isinstance(step, SharedStep):
+            step.deviate(fmean(shares), self._is_timed)
+            if loss is not None:
+                step.record(self._piece._replace(parts=self._piece.parts or range(1)), loss)
+        step.finish()
+        if loss is not None:
+            self.mesh.log(loss=sum(step.losses) if isinstance(step, SharedStep) else loss)
+        self.lacks_rows = isinstance(step, SharedStep) and step.lacks_parts
+        self._add_gradients(self._earlier)
+        self._earlier = []
+        self.is_summed = True
+        if self.reuses_batches and not ends_pass:  # the batch's next forward pass needs noise of its own
+            self.mesh.session.generators.seed(f"{self.mesh.peer} {self.mesh.rank} {self._number}")
+        return True
+
+    def end_pass(self) -> None:
+        """Give all peers the same random numbers, with which the script may shuffle its data."""
+        if self.reuses_batches:  # or else the last sum has done so
+            self.mesh.session.generators.seed(f"{self.mesh.seed} {self._number}")
+
+    def turn(self) -> None:
+        """Give the agent its turn if a step is complete. By now all optimizers have used its gradient."""
+        if not self.is_summed:
+            return
+        self.is_summed = False
+        self._step = None
+        self._number += 1
+        self.mesh.step()
+
+    def _take_gradients(self) -> list[Any]:
+        gradients = [p.grad for p in self._parameters]
+        for p in self._parameters:
+            p.grad = None
+        return gradients
+
+    def _add_gradients(self, gradients: list[Any]) -> None:
+        for p, gradient in zip(self._parameters, gradients):
+            if gradient is not None:
+                p.grad = gradient if p.grad is None else gradient.add_(p.grad)

@@ -1,0 +1,46 @@
+"""Calls a function before the script next uses a gradient, whether it unscales, clips, logs or applies that."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import Any
+
+import torch
+
+from .hook import Hook
+
+USE = Hook(
+    "notice when the script uses a gradient", "the script stops; use a tested version of PyTorch, or starling.wrap"
+)
+
+
+def before_use(parameters: Collection[int], call: Callable[[], None]) -> bool:
+    """Make the next access to grad of some parameters, given by their ids, call a function first.
+
+    The class Parameter has a property until then, or until release. Report whether that is possible.
+    """
+    with USE.guard():
+        stored: Any = vars(torch._C.TensorBase if hasattr(torch._C, "TensorBase") else torch._C._TensorBase)["grad"]
+
+        def complete(parameter: Any) -> None:
+            if id(parameter) in parameters:
+                release()
+                call()
+
+        def get(parameter: Any) -> Any:
+            complete(parameter)
+            return stored.__get__(parameter)
+
+        def put(parameter: Any, value: Any = None) -> None:
+            complete(parameter)
+            stored.__set__(parameter, value)
+
+        torch.nn.Parameter.grad = property(get, put, put)  # type: ignore[assignment]
+        return True
+    return False
+
+
+def release() -> None:
+    """Undo before_use."""
+    if "grad" in vars(torch.nn.Parameter):
+        del torch.nn.Parameter.grad

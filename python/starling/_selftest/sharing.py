@@ -1,0 +1,68 @@
+"""The part of a self-test in which the peers share the batches of an unedited loop, as under starling run --loss."""
+
+from __future__ import annotations
+
+import os
+import pathlib
+from typing import Any
+
+import numpy as np
+import torch
+from torch import nn
+from torch.utils.data import DataLoader, TensorDataset
+
+from .._declared.loop import Loop
+from .._summing import codes
+from ..mesh import Mesh
+from .plan import Values, receive, save
+
+ROWS, BATCH, EPOCHS = 67, 16, 4
+
+
+def train(folder: pathlib.Path, device: torch.device) -> None:
+    """Train alone on the CPU and then with the other peer on a device, and record the weights."""
+    save(folder, "start", _weights(_model()))
+    save(folder, "reference", _weights(_trained(torch.device("cpu"))[0]))
+    save(folder, "codes", {str(bits): _coding_error(bits, device) for bits in (16, codes.LEVELS, codes.SQUARES)})
+    os.environ["STARLING_SOCKET"] = str(receive(folder, "agent-second")["socket"])
+    Mesh.current = None  # a loop does not attach in a process that has joined by other means
+    Loop(is_sum=False).install()
+    model, rows = _trained(device)
+    save(folder, "trained", _weights(model))
+    save(folder, "rows", {"share": np.array(rows / (ROWS * EPOCHS))})
+
+
+def _model() -> nn.Module:
+    torch.manual_seed(0)
+    return nn.Sequential(nn.Linear(9, 15), nn.Tanh(), nn.Linear(15, 3))
+
+
+def _weights(model: nn.Module) -> Values:
+    return {name: p.detach().cpu().numpy().copy() for name, p in model.named_parameters()}
+
+
+def _trained(device: torch.device) -> tuple[nn.Module, int]:
+    """Return the model, and the rows that this process has trained."""
+    model = _model().to(device)
+    optimizer = torch.optim.SGD(model.parameters(), 0.5, momentum=0.5)
+    loader = DataLoader(TensorDataset(torch.randn(ROWS, 9)), BATCH, shuffle=True, generator=torch.Generator())
+    rows = 0
+    for _ in range(EPOCHS):
+        for (batch,) in loader:
+            x = batch.to(device)
+            optimizer.zero_grad()
+            (model(x) - x[:, :3]).square().mean().backward()
+            nn.utils.clip_grad.clip_grad_norm_(model.parameters(), 0.3)
+            optimizer.step()
+            rows += len(x)
+    return model, rows
+
+
+def _coding_error(bits: int, device: torch.device) -> Any:
+    """Return the distance between a gradient that a device has coded and decoded, and one that the CPU has."""
+    values = torch.randn(8 * codes.BLOCK).to(codes.type_of(bits))
+    own, reference = (
+        codes.decode(codes.encode(values.clone().to(at), bits), bits).cpu().float()
+        for at in (device, torch.device("cpu"))
+    )
+    return np.array(float((own - reference).norm() / reference.norm()))

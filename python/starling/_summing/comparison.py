@@ -1,0 +1,100 @@
+"""Makes the gradients of a verification's first steps comparable with those of another run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import Any
+
+import torch
+
+from .._checks.watch import local
+from .._hooks.patches import around
+from .._session import verification
+from .channel import Channel
+from .codes import EXACT
+from .traces import without_dropout
+
+DROPOUTS = ("dropout", "dropout1d", "dropout2d", "dropout3d", "alpha_dropout", "feature_alpha_dropout")
+SAMPLED_VALUES = 1 << 14  # of each gradient
+SKETCH = 256  # values; the distance of two sketches is that of their gradients within about 5 %
+
+
+def switch_dropout_off(package: Any) -> None:
+    """Patch PyTorch for a verification. A script may pass its rate to the function, and not store it in a layer."""
+
+    def keep(_original: Any, *args: Any, **options: Any) -> Any:
+        return args[0] if args else options["input"]
+
+    for name in DROPOUTS if verification.is_wanted() else ():
+        around(package.nn.functional, name, keep)
+
+
+def sketch(parameters: list[Any]) -> list[float] | None:
+    """Project the gradients onto a few random directions, which all runs share. Return None after an overflow."""
+    total = torch.zeros(SKETCH, dtype=torch.float64, device="cpu")
+    for number, p in enumerate(parameters):
+        if p.grad is not None:
+            stride = p.numel() // SAMPLED_VALUES | 1
+            values = p.grad.detach().to_dense().flatten()[::stride].cpu().double() * stride**0.5
+            codes = torch.randint(
+                2 * SKETCH, values.shape, generator=torch.Generator().manual_seed(number), device="cpu"
+            )
+            total.index_add_(0, codes // 2, values * (codes % 2 * 2 - 1))
+    return [float(f"{value:.5g}") for value in total.tolist()] if total.isfinite().all() else None
+
+
+class Comparison:
+    """The compared steps of one model. All have its initial weights, so a difference cannot grow."""
+
+    def __init__(self, module: Any, tensors: Callable[[], list[Any]]) -> None:
+        self._tensors = tensors
+        self._initial = [local(t).to("cpu", copy=True) for t in tensors()]
+        self._patches = ExitStack()
+        self._patches.enter_context(without_dropout(module))
+        self._frozen: list[Any] = []  # the layers of BatchNorm that are running, and would be training
+        for layer in module.modules():
+            if isinstance(layer, torch.nn.modules.batchnorm._BatchNorm):
+                self._patches.enter_context(layer.register_forward_pre_hook(self._freeze))
+                self._patches.enter_context(layer.register_forward_hook(self._thaw))
+            if isinstance(layer, (torch.nn.Linear, torch.nn.modules.conv._ConvNd)):
+                self._patches.enter_context(layer.register_forward_hook(_note_precision))
+
+    def begin_step(self) -> None:
+        """Return to the initial weights, or end the comparison."""
+        if not verification.compares():
+            self._patches.close()
+            return
+        for tensor, initial in zip(self._tensors(), self._initial):
+            local(tensor).copy_(initial)
+
+    def _freeze(self, layer: Any, _: Any) -> None:
+        if layer.training:
+            verification.note("batch_norm")
+        if layer.training and not verification.uses_statistics():
+            layer.training = False
+            self._frozen.append(layer)
+
+    def _thaw(self, *_: Any) -> None:
+        while self._frozen:
+            self._frozen.pop().training = True
+
+
+def _note_precision(_layer: Any, _inputs: Any, output: Any) -> None:
+    if output.is_cuda or output.dtype in (torch.float16, torch.bfloat16):  # CUDA's convolutions use TF32
+        verification.note("half")
+
+
+class Unshared(Channel):
+    """Answers for the agent of a lone peer, so that its compared steps have the random numbers of shared ones."""
+
+    def __init__(self) -> None:
+        super().__init__("")
+
+    @staticmethod
+    def task(parts: int) -> dict[str, Any]:
+        """Return the instruction to train all of a batch."""
+        return {"action": "train", "bits": EXACT, "task": {"first": 0, "count": parts}}
+
+    def ask(self, kind: str, blob: Any, vector: Any, **fields: Any) -> dict[str, Any]:
+        return {"action": "whole"}

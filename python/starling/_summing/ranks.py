@@ -1,0 +1,109 @@
+"""Lets all ranks of a process group follow the instructions that rank 0 gets from the agent.
+
+The ranks run the same code in lockstep, so these functions are collectives of the default group. With one process they
+need no group.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from importlib import import_module
+from itertools import chain, zip_longest
+from typing import Any, TypeVar
+
+import torch
+
+from .channel import Channel
+
+distributed: Any = torch.distributed
+CHUNK = 1 << 26  # bytes that pass through a device at a time
+T = TypeVar("T")
+
+
+def count() -> int:
+    """Return the number of ranks."""
+    return int(distributed.get_world_size()) if distributed.is_available() and distributed.is_initialized() else 1
+
+
+def own() -> int:
+    """Return the rank of this process."""
+    return int(distributed.get_rank()) if count() > 1 else 0
+
+
+def from_first(compute: Callable[[], T]) -> T:
+    """Call a function at rank 0, and return its result at all ranks."""
+    results: list[Any] = [None if own() else compute()]
+    if count() > 1:
+        distributed.broadcast_object_list(results, 0)
+    return results[0]  # type: ignore[no-any-return]
+
+
+def gather(value: T) -> list[T]:
+    """Return the value of each rank."""
+    values = [value] * count()
+    if count() > 1:
+        distributed.all_gather_object(values, value)
+    return values
+
+
+def interleave(items: list[T]) -> list[T]:
+    """Return the items of all ranks in the order in which a sharded loader has dealt them."""
+    return [item for item in chain.from_iterable(zip_longest(*gather(items))) if item is not None]
+
+
+def add_gradients(tensors: list[Any], factor: float) -> None:
+    """Replace each gradient by a multiple of its sum over the ranks. It stays None if no rank has one."""
+    used = gather([tensor.grad is not None for tensor in tensors])
+    for tensor, *flags in zip(tensors, *used) if count() > 1 else ():
+        if any(flags):
+            own = tensor.new_zeros(tensor.shape) if tensor.grad is None else tensor.grad
+            total = own.to_dense().contiguous().mul_(factor)
+            _through_device(total, distributed.all_reduce)
+            tensor.grad = total.to_sparse(1) if own.is_sparse else own.copy_(total)
+
+
+def _through_device(tensor: Any, collective: Callable[[Any], Any]) -> None:
+    """Apply a collective in place. NCCL takes no tensors on the host."""
+    needs_device = tensor.device.type == "cpu" and "gloo" not in distributed.get_backend()
+    for part in tensor.view(-1).split(CHUNK // tensor.element_size()):
+        moved = part.to(_device()) if needs_device else part
+        collective(moved)
+        if needs_device:
+            part.copy_(moved)
+
+
+def _device() -> Any:
+    """Return the type of this rank's accelerator. Before version 2.6, PyTorch does not name it."""
+    accelerator = getattr(torch, "accelerator", None)
+    return accelerator.current_accelerator() if accelerator else "cuda"
+
+
+def is_sharded(tensor: Any) -> bool:
+    """Report whether the ranks hold different parts of a tensor, as under FSDP2."""
+    return hasattr(tensor, "device_mesh")
+
+
+def whole(tensor: Any) -> Any:
+    """Return all elements of a tensor."""
+    return tensor.detach().to(tensor.device_mesh.device_type).full_tensor() if is_sharded(tensor) else tensor
+
+
+def sharded_like(model: Any, tensor: Any) -> Any:
+    """Undo whole, for a tensor that has the shape of a model's."""
+    if not is_sharded(model):
+        return tensor
+    mesh, api = model.device_mesh, import_module("torch.distributed.tensor")
+    return api.distribute_tensor(tensor.to(mesh.device_type), mesh, model.placements).to(model.device)
+
+
+class Relay(Channel):
+    """The channel of one rank. All ranks must have the same vector when they submit it."""
+
+    def ask(self, kind: str, blob: Any, vector: Any, **fields: Any) -> dict[str, Any]:
+        ask = super().ask
+        answer = from_first(lambda: ask(kind, blob, vector, **fields))
+        if answer["action"] == "apply":
+            with self.copying():
+                data = torch.frombuffer(vector, dtype=torch.uint8, count=answer["bytes"])
+                _through_device(data, lambda part: distributed.broadcast(part, 0))
+        return answer

@@ -1,0 +1,91 @@
+"""Unedited loops under starling run --loss, and starling run --verify."""
+
+import json
+import re
+
+import pytest
+from launched import alone, launch, results
+
+pytestmark = pytest.mark.slow
+
+
+def flags(words, more=""):
+    return f"--peers=2 --set=train.min_bits=32 --loss={'sum' if 'sum' in words else 'mean'} {more}"
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "sum accumulates workers",
+        *(
+            pytest.param(words, marks=pytest.mark.long)
+            for words in (
+                "",
+                "accelerate",
+                "accelerate sum",
+                "stream",
+                "cycle sum",
+                "two-optimizers alternates",
+                "ranks",
+            )
+        ),
+    ],
+)
+def test_two_peers_take_the_steps_of_one_machine(tmp_path, words):
+    output = launch(tmp_path, f"loop.py {words}", flags(words))
+    expected = alone(tmp_path, f"loop.py {words}")
+    first, second = results(tmp_path)
+    assert "method     exact" in output and "warning" not in output and "missing" not in output, output
+    for peer in first, second:
+        assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
+        assert peer["evaluated"] == expected["evaluated"]
+        assert len(peer["trained"]) < 0.75 * len(expected["trained"])
+    assert json.loads((tmp_path / "result.json").read_text()) == first
+
+
+@pytest.mark.long
+def test_peers_with_batchnorm_and_dropout_end_with_one_model(tmp_path):
+    launch(tmp_path, "loop.py batchnorm dropout", flags(""))
+    first, second = results(tmp_path)
+    assert first["weights"] == second["weights"]
+    assert first["loss"] < 1.3 * alone(tmp_path, "loop.py batchnorm dropout")["loss"]
+
+
+@pytest.mark.long
+def test_the_run_survives_its_first_peer_which_cannot_return(tmp_path):
+    output = launch(tmp_path, "loop.py dies", flags("", "--set=worker.restarts=1"))
+    result = json.loads((tmp_path / "result.json").read_text())
+    assert "can neither join this run nor resume it" in output
+    assert result["loss"] == pytest.approx(alone(tmp_path, "loop.py")["loss"], rel=0.1)
+
+
+@pytest.mark.long
+def test_a_loop_without_the_option_is_told_of_it(tmp_path):
+    assert "--loss mean or --loss sum" in launch(tmp_path, "loop.py", "--peers=1", code=6)
+
+
+def verify(folder, command, more, code=0):
+    output = launch(folder, command, f"--peers=2 --verify {more}", code)
+    assert [path.name for path in folder.iterdir()] == [command.split()[0]]
+    return output
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("words", "declared", "advice"), [("sum batchnorm", "mean", "sum"), ("dropout", "sum", "mean")]
+)
+def test_verify_exposes_a_wrong_declaration(tmp_path, words, declared, advice):
+    assert f"use --loss {advice}" in verify(tmp_path, f"loop.py {words}", f"--loss={declared}", code=1)
+
+
+def test_verify_tells_batchnorm_from_a_wrong_declaration(tmp_path):
+    output = verify(tmp_path, "loop.py batchnorm dropout", "--loss=mean")
+    assert re.search(r"gradients .*which is rounding\nbatchnorm .* by up to \d\d+ %\nspeed-up .*\nlimit ", output), (
+        output
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("words", ["rows", "deepspeed peer-1=2"])
+def test_verify_compares_the_steps_of_a_trainer(tmp_path, words):
+    assert "which is rounding" in verify(tmp_path, f"layouts.py {words}", "")

@@ -1,0 +1,116 @@
+"""A plain loop without edits. Its arguments are words that vary it, and result.json records what it has seen."""
+
+import atexit
+import itertools
+import json
+import os
+import signal
+import sys
+import time
+
+if "ranks" in sys.argv and "RANK" not in os.environ:
+    launcher = ["-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1", "--nproc-per-node=2"]
+    os.execve(sys.executable, [sys.executable, *launcher, *sys.argv], os.environ | {"GLOO_SOCKET_IFNAME": "lo"})
+
+import torch
+from torch import nn
+from torch.utils.data import DataLoader, IterableDataset, TensorDataset
+
+WORDS = set(sys.argv[1:])
+ROWS = 16 * 12 + 3
+EPOCHS = 3
+torch.manual_seed(0)
+X = torch.randn(ROWS, 8)
+Y = X @ torch.randn(8, 2)
+DATA = TensorDataset(X, Y, torch.arange(ROWS))
+
+
+class Stream(IterableDataset):
+    def __iter__(self):
+        return (DATA[i] for i in range(ROWS))
+
+
+def concatenate(samples):
+    """Like the boxes of a detector, the targets have no dimension for the rows."""
+    x, y, numbers = zip(*samples)
+    return torch.stack(x), torch.cat(y), torch.stack(numbers)
+
+
+def evaluate(loader):
+    """It neither leaves the training mode nor turns the gradients off around its loop."""
+    seen = []
+    for *_, numbers in loader:
+        seen += numbers.tolist()
+    return sorted(seen)
+
+
+middle = [nn.BatchNorm1d(16)] * ("batchnorm" in WORDS) + [nn.Dropout(0.2)] * ("dropout" in WORDS)
+model = nn.Sequential(nn.Linear(8, 16), *middle, nn.Tanh(), nn.Linear(16, 2))
+if "ranks" in WORDS:
+    torch.distributed.init_process_group("gloo")
+    model = nn.parallel.DistributedDataParallel(model)
+    order = {"sampler": torch.utils.data.DistributedSampler(DATA)}
+else:
+    order = {"shuffle": "stream" not in WORDS}
+size = 1 if "one-row" in WORDS else 16
+workers = {"num_workers": 2, "persistent_workers": True} if "workers" in WORDS else {}
+loader = DataLoader(Stream() if "stream" in WORDS else DATA, size, collate_fn=concatenate, **order, **workers)
+groups = [model[0], model[-1]] if "two-optimizers" in WORDS else [model]
+kind = torch.optim.LBFGS if "lbfgs" in WORDS else torch.optim.SGD
+optimizers = [kind(each.parameters(), lr=0.1) for each in groups]
+if "accelerate" in WORDS:
+    from accelerate import Accelerator
+
+    model, loader, *optimizers = Accelerator(cpu=True).prepare(model, loader, *optimizers)
+
+
+def batches():
+    if "no-loader" in WORDS:
+        return [concatenate([DATA[i] for i in range(16)])] * 13
+    if "two-loaders" in WORDS:
+        return (first for first, _ in zip(loader, DataLoader(DATA, 16)))
+    return itertools.islice(endless, 13) if "cycle" in WORDS else loader
+
+
+def differentiate(x, y):
+    errors = (model(x).flatten() - y).square()
+    loss = errors.sum() / 32 if "sum" in WORDS else errors.mean()
+    loss.backward()
+    return loss
+
+
+if os.path.exists("died"):
+    atexit.register(lambda: open("../../returned", "w").close())
+views = list(model.state_dict().values())  # as a moving average may keep them
+endless = itertools.cycle(loader)
+trained = []
+count = 0
+for epoch in range(EPOCHS):
+    for x, y, numbers in batches():
+        count += 1
+        if "dies" in WORDS and count == 20 and "peer-1" in os.getcwd():
+            open("died", "w").close()
+            os.kill(os.getpid(), signal.SIGKILL)
+        if "dies" in WORDS and count > 20 and not os.path.exists("../../returned"):  # the run must outlast the restart
+            time.sleep(1.5)
+        trained += numbers.tolist()
+        time.sleep(0.003 * len(numbers) * ("STARLING_SOCKET" in os.environ))  # so that every peer gets a portion
+        if "lbfgs" in WORDS:
+            optimizers[0].step(lambda x=x, y=y: differentiate(x, y))
+        for optimizer in optimizers if "alternates" in WORDS else optimizers[:1]:
+            differentiate(x, y)
+            if "accumulates" in WORDS and count % (epoch + 1):
+                continue
+            for p in model.parameters():
+                p.grad.clamp_(-0.3, 0.3)
+            for each in [optimizer] if "alternates" in WORDS else optimizers:
+                each.step()
+            model.zero_grad()
+
+result = {"trained": trained, "weights": torch.cat([t.flatten() for t in views]).tolist()}
+result["evaluated"] = evaluate(loader)
+with torch.no_grad():
+    result["loss"] = (getattr(model, "module", model).eval()(X) - Y).square().mean().item()
+if os.environ.get("RANK", "0") == "0":
+    with open("result.json", "w") as file:
+        json.dump(result, file)

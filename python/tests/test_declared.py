@@ -1,0 +1,176 @@
+"""One peer of an unedited loop under starling run --loss, beside a fake agent."""
+
+import json
+import pathlib
+import runpy
+import sys
+
+import pytest
+import starling
+import torch
+from clocked import always, clocked
+from starling._auto import command
+from starling._declared.loop import Loop, scaler_class
+from starling._declared.models import Calls
+from starling._declared.passes import Pass, portion_of, whole
+from starling._hooks import fetching, gradients
+from torch import nn
+from torch.utils.data import DataLoader, dataloader
+
+SCRIPT = pathlib.Path(__file__).parent / "scripts/unchanged/loop.py"
+ROWS = list(range(16 * 12 + 3))
+pytestmark = pytest.mark.skipif(torch.__version__ < "2.1", reason="--loss needs PyTorch 2.1")
+
+
+@pytest.fixture
+def install(monkeypatch, tmp_path):
+    """Return a function that patches PyTorch until the test ends."""
+    patched = [(dataloader._BaseDataLoaderIter, name) for name in fetching.METHODS]
+    patched += (torch.optim.Optimizer, "__init__"), (torch.autograd, "backward")
+    for owner, name in *patched, (scaler_class(), "scale"):
+        monkeypatch.setattr(owner, name, getattr(owner, name))
+    monkeypatch.setattr(command, "_is_edited", lambda: False)
+    monkeypatch.setattr(command, "_attached", set())
+    monkeypatch.setattr(starling.Mesh, "current", None)
+    monkeypatch.setenv(command.OWNER, "")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("time.sleep", lambda _: None)
+    loop = Loop(is_sum=False)
+    yield loop.install
+    loop._calls.close()
+    gradients.release()
+
+
+def run_script(words):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(sys, "argv", [str(SCRIPT), *words.split()])
+        runpy.run_path(str(SCRIPT))
+    return json.loads(pathlib.Path("result.json").read_text())
+
+
+@pytest.mark.parametrize("words", ["", "accumulates", "stream", "two-optimizers alternates"])
+def test_a_peer_that_gets_all_rows_has_the_lone_result(install, tmp_path, monkeypatch, words):
+    expected = run_script(words)
+    install()
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 16))) as run:
+        result = run_script(words)
+    assert result["weights"] == pytest.approx(expected["weights"], abs=1e-6)
+    assert result["trained"] == expected["trained"]
+    assert [step["batch"]["position"] for step in run.steps] == list(range(1, len(run.steps) + 1))
+
+
+def test_a_peer_trains_its_rows_and_evaluates_all(install, tmp_path, monkeypatch):
+    expected = run_script("")["trained"]
+    install()
+    with clocked(tmp_path, monkeypatch, tasks=always((4, 4))):
+        result = run_script("")
+    assert result["trained"][:24] == expected[:16] + expected[20:24] + expected[36:40]
+    assert result["evaluated"] == ROWS
+
+
+@pytest.mark.parametrize(
+    ("words", "cause"),
+    [
+        ("two-loaders", "reads two loaders"),
+        ("no-loader", "without reading one"),
+        ("one-row", "at least 2 rows"),
+        ("lbfgs", "several gradients within a step"),
+    ],
+)
+def test_an_unfit_loop_stops_in_its_first_steps(install, words, cause):
+    install()
+    with pytest.raises(SystemExit, match=cause):
+        run_script(words)
+
+
+def test_a_loop_stops_if_a_hook_has_moved(install, monkeypatch):
+    monkeypatch.setattr(fetching, "METHODS", ("_moved",))
+    monkeypatch.setattr(fetching.FETCH, "warned", True)
+    install()
+    with pytest.raises(SystemExit, match="this version of PyTorch"):
+        run_script("")
+
+
+def test_a_loop_cannot_resume(install, tmp_path, monkeypatch):
+    install()
+    with clocked(tmp_path, monkeypatch, start=7, tasks=always((0, 16))), pytest.raises(SystemExit, match="step 7"):
+        run_script("")
+
+
+def test_master_weights_are_refused(install, tmp_path, monkeypatch):
+    install()
+    model = nn.Linear(1, 1)
+    master = nn.Parameter(model.weight.detach().clone())
+    optimizer = torch.optim.SGD([master], 0.1)
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))), pytest.raises(SystemExit, match="master weights"):
+        for batch in DataLoader(torch.ones(20, 1), 4):
+            model(batch).mean().backward()
+            master.grad = model.weight.grad
+            optimizer.step()
+
+
+def test_an_evaluation_with_backward_passes_sees_all_rows(install, tmp_path, monkeypatch):
+    install()
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    training, held_out = (DataLoader(torch.ones(12, 1), 4) for _ in range(2))
+    sizes = []
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))):
+        for loader in training, held_out, training, held_out:
+            for batch in loader:
+                optimizer.zero_grad()
+                model(batch).mean().backward()
+                sizes.append(len(batch))
+                if loader is training:
+                    optimizer.step()
+    assert sizes == [4, 2, 2, 4, 4, 4, 2, 2, 2, 4, 4, 4]
+
+
+def test_kept_batches_cannot_lack_rows_for_long(install, tmp_path, monkeypatch):
+    install()
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 8))), pytest.raises(SystemExit, match="keeps its batches"):
+        run_script("cycle")
+
+
+def test_a_second_model_trains_on_whole_batches(install, tmp_path, monkeypatch, caplog):
+    install()
+    sizes = []
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))):
+        for model in nn.Linear(1, 1), nn.Linear(1, 1):
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            for batch in DataLoader(torch.ones(12, 1), 4):
+                model(batch).mean().backward()
+                optimizer.step()
+                sizes.append(len(batch))
+    assert sizes == [4, 2, 2, 4, 4, 4] and "each peer trains on alone" in caplog.text
+
+
+@pytest.mark.parametrize("least", [1, 2])
+@pytest.mark.parametrize("cuts", [(0, 8, 16), (0, 1, 2, 16), (0, 5, 11, 15, 16)])
+def test_the_portions_of_all_peers_cover_a_batch_of_any_size(least, cuts):
+    for size in range(1, 40):
+        portions = [portion_of(size, range(*ends), 16, least) for ends in zip(cuts, cuts[1:])]
+        assert [row for each in portions if each.counts for row in each.rows] == list(range(size))
+        assert all(len(each.rows) >= min(least, size) for each in portions)
+
+
+def test_a_backward_pass_belongs_to_the_batch_before_those_read_ahead():
+    this = Pass(None)
+    this.portions = [whole(1), whole(2)]
+    trained = [this.differentiate(None)]
+    this.portions.append(whole(3))
+    trained.append(this.differentiate(1))
+    this.has_ended = True
+    trained += this.differentiate(1), this.differentiate(1)
+    assert [each.of for each in trained] == [1, 2, 3, 3] and not this.replays
+
+
+def test_the_model_has_all_trained_parameters():
+    inner, temperature = nn.Linear(1, 1), nn.Parameter(torch.ones(1))
+    outer, calls = nn.Sequential(nn.Tanh(), inner), Calls()
+    calls.open()
+    nn.Linear(1, 1)(outer(torch.ones(1)))
+    alone, both = (calls.model_of([*inner.parameters(), *more]) for more in ([], [temperature]))
+    calls.close()
+    assert alone is outer
+    assert set(both.parameters()) == {*inner.parameters(), temperature}
