@@ -50,7 +50,8 @@ func completeFlag(cmd *cobra.Command, flag string, words []string) {
 var reserved = []string{
 	"STARLING_SOCKET", "STARLING_BOARD", node.RunKeyVariable, startVariable, joinVariable,
 	host.SlowVariable, host.AttachVariable, host.CopyVariable,
-	host.RecordsVariable, host.SeedVariable, sequence.Variable,
+	host.RecordsVariable, host.SeedVariable, host.LossVariable, host.VerifyVariable, host.GPUVariable,
+	sequence.Variable,
 }
 
 // read reads the configuration files.

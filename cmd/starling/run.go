@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/settings"
@@ -22,6 +23,7 @@ this machine. It copies the agent and the current folder to each host over ssh,
 checks Python and the script's packages there, starts a private run, and shows
 its progress. At the end the script's files and the final model are in the
 current folder. Hugging Face, Lightning and Keras trainers need no edit.
+With --loss, neither does a PyTorch loop over a DataLoader.
 
 The run continues if this terminal closes, unless the hosts reach each other
 only over ssh. Ctrl-C stops it, and the same command resumes it. The host
@@ -34,7 +36,8 @@ type runFlags struct {
 	settings              launcher.Settings
 	maxSize, maxReturn    string
 	fresh, resume, detach bool
-	compares              bool
+	compares, verifies    bool
+	loss                  string
 }
 
 // newRun returns `starling run`.
@@ -65,6 +68,8 @@ func newRun() *cobra.Command {
 	flags.BoolVar(&r.resume, "resume", false, "continue the last run with another command or on other hosts")
 	flags.BoolVar(&r.detach, "detach", false, "return as soon as the peers have started")
 	flags.BoolVar(&r.compares, "compare", false, "train on the first host alone and then on all, and compare both")
+	flags.BoolVar(&r.verifies, "verify", false, "train a few steps alone and shared, and compare gradients and speed")
+	flags.StringVar(&r.loss, "loss", "", "share the batches of an unedited loop whose loss is a `mean` or a sum over rows")
 	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch(), newRunClean())
 	return cmd
 }
@@ -87,6 +92,9 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer l.Close()
+	if r.verifies {
+		return r.verify(cmd.Context(), l)
+	}
 	listener, err := r.listen(cmd)
 	if err != nil {
 		return err
@@ -163,6 +171,25 @@ func notStarted(err error) error {
 	return usage("no peer was started:\n  %s", printable(strings.ReplaceAll(err.Error(), "\n", "\n  ")))
 }
 
+// alwaysShare is the setting with which peers share their batches whatever that costs.
+const alwaysShare = "train.batches=shared"
+
+// declareLoss applies --loss. Such a loop cannot skip steps, so whole batches would never finish sooner.
+func (r *runFlags) declareLoss() error {
+	s := &r.settings
+	switch {
+	case r.loss == "":
+		return nil
+	case r.loss != "mean" && r.loss != "sum":
+		return usage("--loss %s: write mean or sum, for the way in which the loss combines the rows of a batch", r.loss)
+	case s.NoAttach:
+		return usage("--loss attaches to the script's loop: leave out --no-attach")
+	}
+	s.Env = append(s.Env, host.LossVariable+"="+r.loss)
+	s.Set = append([]string{alwaysShare}, s.Set...)
+	return nil
+}
+
 // parse completes the settings.
 func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Intent, err error) {
 	s := &r.settings
@@ -194,6 +221,9 @@ func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Int
 		case !given:
 			s.Env[i] += "=" + value
 		}
+	}
+	if err := r.declareLoss(); err != nil {
+		return 0, err
 	}
 	switch {
 	case r.fresh && r.resume:

@@ -26,16 +26,13 @@ var compareDir = filepath.Join(launcher.StateDir, "compare")
 
 // compare trains the script on the first host, and then on all.
 func (r *runFlags) compare(ctx context.Context, l launched, listener net.Listener) error {
-	if err := r.checkComparable(l); err != nil {
+	if err := r.checkComparable("--compare"); err != nil {
 		return err
 	}
-	lone := r.settings
-	lone.Output = ""
-	lone.Peers = []launcher.Peer{lone.Peers[0]}
-	lone.Peers[0].Name = lonePeer
-	lone.Set = slices.DeleteFunc(slices.Clone(lone.Set), func(pair string) bool {
-		return strings.HasPrefix(pair, "train.min_peers=")
-	})
+	if last, err := l.Load(); err == nil && last.Stage != launcher.Done && !r.fresh {
+		return usage("run %s has not ended, and --compare begins anew: add --fresh to replace it", last.Name)
+	}
+	lone := onFirstHost(r.settings)
 	alone := &trial{name: r.settings.Peers[0].Name + " alone"}
 	all := &trial{name: fmt.Sprintf("%d peers", len(r.settings.Peers))}
 	l.Say("compare", "%s trains first, and then %s", alone.name, all.name)
@@ -62,17 +59,25 @@ func (r *runFlags) compare(ctx context.Context, l launched, listener net.Listene
 	return l.printComparison(alone, all)
 }
 
-func (r *runFlags) checkComparable(l launched) error {
-	last, err := l.Load()
+// onFirstHost returns the settings of the lone run.
+func onFirstHost(s launcher.Settings) launcher.Settings {
+	s.Output = ""
+	s.Peers = []launcher.Peer{s.Peers[0]}
+	s.Peers[0].Name = lonePeer
+	s.Set = slices.DeleteFunc(slices.Clone(s.Set), func(pair string) bool {
+		return strings.HasPrefix(pair, "train.min_peers=")
+	})
+	return s
+}
+
+func (r *runFlags) checkComparable(flag string) error {
 	switch {
 	case r.detach || r.resume:
-		return usage("--compare times two whole runs: leave out --detach and --resume")
+		return usage("%s times two new runs: leave out --detach and --resume", flag)
 	case slices.ContainsFunc(r.settings.Peers, func(p launcher.Peer) bool { return p.PerGPU }):
-		return usage("--compare needs to know the peers in advance: give --peers a number")
+		return usage("%s needs to know the peers in advance: give --peers a number", flag)
 	case len(r.settings.Peers) < 2:
-		return usage("--compare needs at least two peers: name more in --hosts or --peers")
-	case err == nil && last.Stage != launcher.Done && !r.fresh:
-		return usage("run %s has not ended, and --compare begins anew: add --fresh to replace it", last.Name)
+		return usage("%s needs at least two peers: name more in --hosts or --peers", flag)
 	}
 	return nil
 }

@@ -140,7 +140,7 @@ func (l launched) stop(ctx context.Context) error {
 	if err := l.Stop(ctx, l.run); err != nil {
 		return err
 	}
-	l.Say("stopped", "%s", resumeAdvice())
+	l.Say("stopped", "%s", resumeAdvice(l.run))
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/observe"
@@ -73,7 +75,7 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	case errors.Is(err, launcher.ErrFailed):
 		return exit{exitcode.Worker, errors.New(printable(err.Error()))}
 	case errors.Is(err, launcher.ErrStopped):
-		return exit{exitcode.Failed, errors.Join(err, errors.New(resumeAdvice()))}
+		return exit{exitcode.Failed, errors.Join(err, errors.New(resumeAdvice(run)))}
 	case err != nil:
 		return err
 	}
@@ -89,6 +91,10 @@ func (l launched) deliver(ctx context.Context, views []launcher.View, want launc
 	return err
 }
 
-func resumeAdvice() string {
-	return "the command that started the run resumes it, and " + hint.Command("run", "fetch") + " exports its checkpoint"
+func resumeAdvice(run *launcher.Run) string {
+	advice := "the command that started the run resumes it"
+	if environ.List(run.Env).Has(host.LossVariable) {
+		advice = "a run with --loss cannot resume: --fresh begins anew"
+	}
+	return advice + ", and " + hint.Command("run", "fetch") + " exports its checkpoint"
 }

@@ -144,7 +144,7 @@ func (l *Launcher) commitFiles(ctx context.Context, r *Run, views []View) error 
 // completeDelivery waits for another command's delivery, and completes one that was interrupted after its commit.
 func (l *Launcher) completeDelivery(ctx context.Context) error {
 	r, err := l.Load()
-	if err != nil {
+	if err != nil || l.Scratch != "" {
 		return nil // the caller reads the record too
 	}
 	unlock, err := l.lockOutput(ctx, r)

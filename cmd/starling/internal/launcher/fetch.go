@@ -138,7 +138,7 @@ func noModel(views []View) error {
 		errs = append(errs, v.Err)
 	}
 	if slices.ContainsFunc(views, func(v View) bool { return v.Unattached }) {
-		return failure(views)
+		return Failure(views)
 	}
 	if count(views, host.Finished) == 0 {
 		return errors.Join(append(errs, errors.New("no peer that answers has saved a checkpoint yet"))...)

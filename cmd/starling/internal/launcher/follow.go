@@ -204,7 +204,7 @@ func (f *follower) abandon(ctx context.Context, r *Run, views []View) error {
 		copy(views, f.Survey(ctx, r, r.Peers))
 		return err
 	}
-	return errors.Join(failure(views), f.adviseOnUnseen(r, views), err)
+	return errors.Join(Failure(views), f.adviseOnUnseen(r, views), err)
 }
 
 // attend says for whom the launcher waits, and does what need not wait for them any longer.
@@ -272,7 +272,7 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		return f.leaveRunning(fmt.Sprintf("the launcher has seen no step for %s", longLimit),
 			"if the script hangs, stop the run and set worker.timeout")
 	case count(views, host.Failed) > 0:
-		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", failure(views),
+		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", Failure(views),
 			hint.Command("run", "fetch"))
 	case len(interrupted) > 0:
 		return fmt.Errorf("%w: %s was interrupted, and no other peer runs", ErrStopped, interrupted[0].Peer.Name)
@@ -326,8 +326,8 @@ func (f *follower) stopRemaining(ctx context.Context, r *Run, views []View) {
 	})
 }
 
-// failure gives the reasons of the failed peers. It gives the output of only one, because scripts tend to fail alike.
-func failure(views []View) error {
+// Failure gives the reasons of the failed peers. It gives the output of only one, because scripts tend to fail alike.
+func Failure(views []View) error {
 	var names []string
 	var first View
 	for _, v := range slices.Backward(views) {

@@ -37,8 +37,12 @@ const recordVersion = 2
 // A Launcher manages the run of one project folder.
 type Launcher struct {
 	Root string // the absolute path of the project folder
+	// Scratch names a folder in StateDir that replaces it, for runs that deliver nothing and leave the project's own alone.
+	Scratch string
 	// Say prints a line for the user. It must be safe for concurrent use.
 	Say func(label, format string, args ...any)
+	// Printed gets each line of each peer's script, one at a time, while the launcher follows a run. It may be nil.
+	Printed func(peer, line string)
 	// CheckOutput may refuse to write the named files of a model into a folder.
 	CheckOutput func(dir string, names []string) error
 	// Prompt calls login, which uses the terminal, when nothing else does. It is nil if the user cannot answer.
@@ -164,7 +168,7 @@ func (r *Run) Peer(name string) (Peer, error) { return findPeer(r.Peers, name) }
 var ErrNoRun = errors.New("no run has started in this folder")
 
 func (l *Launcher) path(names ...string) string {
-	return filepath.Join(append([]string{l.Root, StateDir}, names...)...)
+	return filepath.Join(append([]string{l.Root, StateDir, l.Scratch}, names...)...)
 }
 
 // errCopied is wrapped by the error for a record that was copied along with its project.
@@ -173,7 +177,7 @@ var errCopied = errors.New("this folder is a copy")
 // Load reads the record. It refuses that of a copied project, whose commands would act on the original's peers.
 func (l *Launcher) Load() (*Run, error) {
 	r, err := l.read()
-	if err != nil || disk.Same(l.path(), filepath.Join(r.Root, StateDir)) {
+	if err != nil || disk.Same(l.path(), filepath.Join(r.Root, StateDir, l.Scratch)) {
 		return r, err
 	}
 	if original, err := (&Launcher{Root: r.Root}).read(); err == nil && original.Project == r.Project {

@@ -20,6 +20,9 @@ func (w *watcher) print(status host.Status) {
 		return !v.Seen || v.Phase == host.Running || v.Phase == host.Finished
 	}))]
 	for _, line := range w.printed.add(status.Printed) {
+		if w.Printed != nil {
+			w.Printed(name, line)
+		}
 		if last := w.view.LastLines; strings.TrimSpace(line) != "" {
 			w.view.LastLines = slices.Concat(last[max(len(last)+1-keptLines, 0):], []string{line})
 		}

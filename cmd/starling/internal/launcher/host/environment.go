@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -61,8 +62,26 @@ func (s *server) environment(script Script) (environ.List, error) {
 	env.DivideCores(script.Of)
 	if script.GPU != "" {
 		env.SetGPU(script.GPU)
+		env.Set(GPUVariable, script.GPU)
+	}
+	if script.Of > 1 && !env.Has(groupPort) { // DeepSpeed opens a process group even for one GPU
+		env.Set(groupPort, freePort())
 	}
 	return env, nil
+}
+
+// groupPort is the variable with the port on which a process group of PyTorch meets.
+const groupPort = "MASTER_PORT"
+
+// freePort returns a port on which nothing listens at the moment.
+func freePort() string {
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return "29500" // PyTorch's default
+	}
+	defer listener.Close()
+	_, port, _ := net.SplitHostPort(listener.Addr().String())
+	return port
 }
 
 // baseEnvironment returns the variables of the login and of the user's flags. It writes nothing.
@@ -84,6 +103,12 @@ const (
 	AttachVariable = "STARLING_ATTACH"
 	// SeedVariable makes the Python package seed the global generators before the script runs.
 	SeedVariable = "STARLING_SEED"
+	// LossVariable declares the loss of a loop over a DataLoader a mean or a sum over rows.
+	LossVariable = "STARLING_LOSS"
+	// VerifyVariable makes a script print a record of its first steps, and wait for its end.
+	VerifyVariable = "STARLING_VERIFY"
+	// GPUVariable names the GPU that the script must keep, whichever it asks for.
+	GPUVariable = "STARLING_GPU"
 	// CopyVariable names a folder to which no other peer writes.
 	CopyVariable = "STARLING_COPY"
 	// RecordsVariable names the folder of writesFile and foldersFile.
