@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -74,7 +73,7 @@ func newVerifier(l launched) verifier {
 
 // settings gives both runs the same seed. The user's own values come later, and so take precedence.
 func (v verifier) settings(s launcher.Settings) launcher.Settings {
-	seed := fmt.Sprint(rand.Uint32() | 1)
+	seed := fmt.Sprint(launcher.NewSeed())
 	for _, name := range []string{host.SeedVariable, "PYTHONHASHSEED"} {
 		if _, given := os.LookupEnv(name); !given {
 			s.Env = append([]string{name + "=" + seed}, s.Env...)

@@ -11,8 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
-	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/observe"
@@ -93,7 +91,7 @@ func (l launched) deliver(ctx context.Context, views []launcher.View, want launc
 
 func resumeAdvice(run *launcher.Run) string {
 	advice := "the command that started the run resumes it"
-	if environ.List(run.Env).Has(host.LossVariable) {
+	if run.DeclaresLoss() {
 		advice = "a run with --loss cannot resume: --fresh begins anew"
 	}
 	return advice + ", and " + hint.Command("run", "fetch") + " exports its checkpoint"

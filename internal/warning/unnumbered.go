@@ -201,7 +201,7 @@ var python = []Entry{
 	{
 		"this loop trains alone on each host",
 		"A plain loop takes steps before any trainer has attached.",
-		"If it is the main training, make the changes that the message shows.",
+		"If it is the main training, add --loss to starling run, or make the changes that the message shows.",
 	},
 	{
 		"this peer pushes nothing to the hub",
@@ -216,7 +216,7 @@ var python = []Entry{
 	{
 		"the length of this loop is unknown",
 		"A loop with accelerate has no enclosing range, so it does not follow the clock.",
-		"Loop over a range of epochs, or use starling.wrap and starling.steps.",
+		"Add --loss to starling run, or loop over a range of epochs.",
 	},
 	{
 		"load_best_model_at_end has replaced",
@@ -227,6 +227,16 @@ var python = []Entry{
 		"this peer does not share its batches",
 		"The script accumulates micro-batches, but the peers cannot divide them. They use the gain instead.",
 		"Remove the cause that the message names, or set train.batches: whole.",
+	},
+	{
+		"this run will not finish sooner",
+		"The Trainer's optimizer allows neither shared batches nor the gain, so each peer takes all steps.",
+		"Choose an optimizer that steps after the backward pass, at the rate that it is given.",
+	},
+	{
+		"an optimizer trains parameters that the first step did not",
+		"A script under --loss has begun to train a second model. The run ends, and each peer trains that one alone.",
+		"Train each model in a command of its own.",
 	},
 	{
 		"lr was edited to", "The restored scheduler overrides a new learning rate.",

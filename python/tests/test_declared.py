@@ -150,7 +150,9 @@ def test_a_second_model_trains_on_whole_batches(install, tmp_path, monkeypatch, 
 def test_the_portions_of_all_peers_cover_a_batch_of_any_size(least, cuts):
     for size in range(1, 40):
         portions = [portion_of(size, range(*ends), 16, least) for ends in zip(cuts, cuts[1:])]
-        assert [row for each in portions if each.counts for row in each.rows] == list(range(size))
+        counted = [row for each in portions if each.share for row in each.rows]
+        assert (counted if least == 1 else sorted(set(counted))) == list(range(size))
+        assert sum(each.share for each in portions) == pytest.approx(1)
         assert all(len(each.rows) >= min(least, size) for each in portions)
 
 

@@ -27,10 +27,6 @@ from .steps import Steps
 log = logging.getLogger("starling")
 
 MAX_STEPS_ON_FIRST_BATCH = 32  # the critic of a GAN takes several
-NEW_PARAMETERS = (
-    "an optimizer trains parameters that the first step did not, and a run has one model, so each peer trains on "
-    "alone: to finish sooner, train that model in a command of its own"
-)
 FEWER_ROWS = "starling: with --loss, a batch has only this peer's rows, so the loop must accept any number of them"
 
 
@@ -110,6 +106,7 @@ class Loop:
     def _after_backward(self) -> None:
         self._is_in_backward = False
         if self._steps:
+            self._steps.after_backward()
             gradients.before_use(self._steps.ids, self._sum)
 
     def _sum(self) -> None:
@@ -181,7 +178,10 @@ class Loop:
 
     def _leave(self, steps: Steps) -> None:
         """End the run, and leave the rest of the script as it is."""
-        log.warning(NEW_PARAMETERS)
+        log.warning(
+            "an optimizer trains parameters that the first step did not, and a run has one model, so each peer trains "
+            "on alone: to finish sooner, train that model in a command of its own"
+        )
         steps.turn()
         steps.mesh.close()
         self._steps = None

@@ -24,7 +24,7 @@ class Portion(NamedTuple):
 
     rows: range
     of: int
-    counts: bool = True  # or else the rows only give the script something to do
+    share: float  # of the batch that the rows stand for; less than theirs if some only fill the portion up
     is_common: bool = False  # all peers have all rows
 
     @property
@@ -36,18 +36,19 @@ class Portion(NamedTuple):
 @lru_cache(CACHED)
 def whole(size: int) -> Portion:
     """Return a batch that is not divided."""
-    return Portion(range(size), size, is_common=True)
+    return Portion(range(size), size, 1.0, is_common=True)
 
 
 @lru_cache(CACHED)
 def portion_of(size: int, parts: range, of: int, least: int) -> Portion:
-    """Return the rows for some of the parts of a step. The portions of all parts are disjoint, and cover the batch.
+    """Return the rows for some of the parts of a step. The portions of all parts cover the batch.
 
-    A portion has at least least rows. One that would be empty has rows that do not count.
+    A portion that would have fewer than least rows also gets some of its neighbours'.
     """
-    groups = max(size // least, 1)
-    start, stop = (part * groups // of * size // groups for part in (parts.start, parts.stop))
-    return Portion(range(start, stop), size) if start < stop else Portion(range(size // groups), size, counts=False)
+    start, stop = (part * size // of for part in (parts.start, parts.stop))
+    count = min(max(stop - start, least), size)
+    first = min(start, size - count)
+    return Portion(range(first, first + count), size, (stop - start) / size)
 
 
 class Pass:

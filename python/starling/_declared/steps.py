@@ -53,9 +53,10 @@ class Steps:
         return [watch.module.training, *(part.training for part in watch.module.children())]
 
     def begin(self) -> None:
-        """Ask for a task, unless the step has one."""
+        """Prepare for the forward pass of a batch. The first of a step asks for a task."""
         self.turn()
         if self._step is not None:
+            self._step.resume_work()
             return
         gradients = self._take_gradients()  # the script may still read them, so the step must leave them alone
         self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
@@ -88,12 +89,17 @@ class Steps:
         elif portion.is_common:
             share = self._piece.share
         else:
-            share = portion.size * portion.counts
+            share = portion.share
         factor = share / portion.size if self._is_sum else share
         self._scale.scale([p for p in self._parameters if p.requires_grad], factor)
         self._shares.append(share)
         if loss is not None:
             self._losses.append(loss.detach().float().reshape(()) * factor)
+
+    def after_backward(self) -> None:
+        """Stop timing the task. An evaluation may come before its next batch."""
+        if self._step is not None:
+            self._step.end_work()
 
     def sum(self, ends_pass: bool) -> bool:
         """Replace this peer's gradients by those of all. Report whether there was a backward pass to sum."""

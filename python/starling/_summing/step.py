@@ -116,6 +116,9 @@ class Step:
     def end_work(self) -> None:
         """Note that its backward pass is over."""
 
+    def resume_work(self) -> None:
+        """Prepare for a further forward pass of the same piece, in a loop that accumulates it over several batches."""
+
     def submit(self, repeats: bool) -> None:
         """End the task, and wait for the next one or for the sum. There is no further task unless repeats is set."""
         self.task = []
@@ -173,6 +176,9 @@ class SharedStep(Step):
                 self._upload.overlap()
         self._frozen = self._replica.sample_frozen(self.batch.number)
         self._drawn = self._session.generators.checksum() if verification.compares() else 0
+        self._began = self._work_clock()
+
+    def resume_work(self) -> None:
         self._began = self._work_clock()
 
     def end_work(self) -> None:

@@ -1,9 +1,14 @@
 """A Trainer shares its batches whatever its processes and its data, and ends with the weights of one machine."""
 
 import pytest
+import torch
+from clocked import always, clocked
 from launched import alone, launch, results
 from starling._frameworks.huggingface.group import spread
 from starling._summing.step import Piece
+from starling.huggingface import MeshCallback
+from test_huggingface import QUIET
+from transformers import Trainer, TrainingArguments
 
 SHARED = "--peers=2 --set=train.batches=shared --set=train.min_bits=32"
 
@@ -86,3 +91,22 @@ def test_other_loops_share_their_batches_between_equal_groups(tmp_path, framewor
     for peer in results(tmp_path):
         assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
         assert len(peer["trained"]) < 0.8 * len(expected["trained"])
+
+
+@pytest.mark.parametrize("start", [0, 4])
+def test_a_peer_reads_a_stream_from_the_step_of_the_run(tmp_path, monkeypatch, start):
+    class Numbers(torch.utils.data.IterableDataset):
+        def __iter__(self):
+            return ({"labels": number} for number in range(5))
+
+    class Model(torch.nn.Linear):
+        def forward(self, labels):
+            seen.append(labels.item())
+            return {"loss": self.weight.sum()}
+
+    seen = []
+    options = {"per_device_train_batch_size": 1, "gradient_accumulation_steps": 2, "max_steps": 7, **QUIET}
+    with clocked(tmp_path, monkeypatch, start=start, tasks=always((0, 1))):
+        arguments = TrainingArguments("out", **options)
+        Trainer(Model(1, 1), arguments, train_dataset=Numbers(), callbacks=[MeshCallback()]).train()
+    assert seen == [0, 2, 4, 0, 2, 4, 0][start:]

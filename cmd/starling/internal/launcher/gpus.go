@@ -126,7 +126,8 @@ func (s *startup) assignGPUs(group []*member) bool {
 }
 
 // startsGroup matches the commands that start a process for each GPU.
-var startsGroup = regexp.MustCompile(`\b(torchrun|torch\.distributed|accelerate launch|deepspeed|axolotl|llamafactory-cli)\b`)
+var startsGroup = regexp.MustCompile(
+	`\b(torchrun|torch\.distributed|accelerate launch|deepspeed|axolotl|llamafactory-cli)\b`)
 
 // leastUsed returns the GPU with the fewest peers. Of those, it prefers a free one.
 func leastUsed(gpus []environ.GPU, users map[string]int) environ.GPU {

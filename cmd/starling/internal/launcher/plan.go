@@ -73,9 +73,12 @@ func (l *Launcher) newRun(settings Settings) *Run {
 		V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key),
 		Settings: settings, Stage: Connecting, Began: time.Now(),
 		Compress: true, Shares: true, CopiesIgnored: true, FullGraph: len(settings.Peers) <= maxFull,
-		Seed: crc32.ChecksumIEEE([]byte(rand.Text())) | 1,
+		Seed: NewSeed(),
 	}
 }
+
+// NewSeed returns a random value for host.Script.Seed.
+func NewSeed() uint32 { return crc32.ChecksumIEEE([]byte(rand.Text())) | 1 }
 
 // inherit gives r what belongs to the project from an earlier record, which may be nil.
 func (l *Launcher) inherit(r, earlier *Run) {

@@ -24,6 +24,7 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
@@ -37,7 +38,7 @@ const recordVersion = 2
 // A Launcher manages the run of one project folder.
 type Launcher struct {
 	Root string // the absolute path of the project folder
-	// Scratch names a folder in StateDir that replaces it, for runs that deliver nothing and leave the project's own alone.
+	// Scratch names a folder in StateDir that replaces it, for runs that must leave the project's own run alone.
 	Scratch string
 	// Say prints a line for the user. It must be safe for concurrent use.
 	Say func(label, format string, args ...any)
@@ -70,6 +71,9 @@ type Settings struct {
 	Defaults  Host     `json:"defaults,omitzero"`    // the options from flags, which added hosts get too
 	Peers     []Peer   `json:"peers"`
 }
+
+// DeclaresLoss reports whether the script's loop shares its batches under --loss, and so cannot resume.
+func (s Settings) DeclaresLoss() bool { return environ.List(s.Env).Has(host.LossVariable) }
 
 // A Run is the record of a project's latest run.
 type Run struct {

@@ -94,7 +94,8 @@ func (r *Report) compareGradients(alone, shared Record, loss string) {
 	}
 	r.say("gradients", "those of %d shared steps differ from one machine's by up to %s, %s", d.steps,
 		percent(d.distance), verdict)
-	if live := differenceOf(alone, shared, func(g Gradient) bool { return g.BatchNorm }); alone.BatchNorm && live.steps > 0 {
+	live := differenceOf(alone, shared, func(g Gradient) bool { return g.BatchNorm })
+	if alone.BatchNorm && live.steps > 0 {
 		r.say("batchnorm", "that is with its running statistics; with those of each peer's rows, as under "+
 			"DistributedDataParallel, they differ by up to %s", percent(live.distance))
 	}

@@ -118,14 +118,14 @@ class _Given(torch.autograd.Function):
     """A term whose gradient is that of a holder."""
 
     @staticmethod
-    def forward(context: Any, *inputs: Any, **_: Any) -> Any:
-        context.p, context.holder = inputs
-        return torch.zeros((), dtype=torch.float32, device=context.p.device)
+    def forward(ctx: Any, *args: Any, **kwargs: Any) -> Any:
+        ctx.p, ctx.holder = args
+        return torch.zeros((), dtype=torch.float32, device=ctx.p.device)
 
     @staticmethod
-    def backward(context: Any, *scale: Any) -> Any:
-        p, gradient = context.p, context.holder.grad
-        context.holder.grad = None
+    def backward(ctx: Any, *scale: Any) -> Any:
+        p, gradient = ctx.p, ctx.holder.grad
+        ctx.holder.grad = None
         return torch.zeros_like(p) if gradient is None else (gradient.to(p.device) * scale[0]).to(p.dtype), None
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain, count, islice
 from typing import Any
 
@@ -43,7 +43,8 @@ class Epochs:
         epoch, index = divmod(number, self._per_epoch)
         ranks = self._mesh.ranks
         in_epoch = len(self._loader) * ranks
-        if type(shard := self._loader.batch_sampler).__name__ == "BatchSamplerShard" and not shard.split_batches:
+        shard: Any = getattr(self._loader, "batch_sampler", None)
+        if ranks > 1 and getattr(shard, "split_batches", None) is False:  # that of accelerate
             in_epoch = min(in_epoch, len(shard.batch_sampler))  # it repeats some, so that all ranks have as many
         return epoch, min(self._size * ranks, in_epoch - index * self._size * ranks)
 
@@ -93,13 +94,15 @@ class Stream:
         self._size = size
         self._passes = (order.read(lambda: iter(loader), epoch) for epoch in count())
         self._pass: Pass | None = None
-        self._next = first  # the step whose batch it yields next
+        self._next = first  # the step whose batch the stream yields next
         self._last: list[Any] = []  # the batch before that
-        self._has_ended = False  # the Trainer's current pass
+        self._number: int | None = None  # of the step for which it was read; a peer that skips steps reads fewer
+        self._has_begun = False  # the Trainer's current pass has had a batch; an empty one would end its training
+        self._has_ended = False  # the last batch belongs to its next pass
 
     def begin_pass(self) -> None:
         """Prepare for a new iterator of the Trainer."""
-        self._has_ended = False
+        self._has_begun = self._has_ended = False
 
     def place_of(self, number: int) -> tuple[int, int]:
         """Return 0, and the micro-batches of a full step."""
@@ -111,29 +114,30 @@ class Stream:
 
     def take_own(self, iterator: Iterator[Any], number: int, wanted: int) -> list[Any]:
         """Return the next micro-batches, which the stream draws with this peer's own random numbers."""
-        if self._next <= number and not self._has_ended:  # else take has read them
-            self._advance(is_common=False)
-        return [] if self._has_ended else self._last
+        if number != self._number:
+            self._advance(number, lambda this: this.take_own(self._size))
+        return self._deliver() or []
 
     def take(self, iterator: Iterator[Any], number: int) -> list[Any] | None:
         """Return the micro-batches of a step, or None if the Trainer must begin a new pass."""
-        while self._next <= number:
-            self._advance(is_common=True)
-        return None if self._has_ended else self._last
+        self.peek(number)
+        return self._deliver()
 
     def peek(self, number: int) -> list[Any]:
         """Return the micro-batches of a step, even if they belong to the next pass."""
-        self.take(iter(()), number)
+        while self._next <= number:
+            self._advance(number, lambda this: this.take(0, self._size))
         return self._last
 
-    def _advance(self, is_common: bool) -> None:
-        def read(this: Pass) -> list[Any]:
-            return this.take(0, self._size) if is_common else this.take_own(self._size)
+    def _deliver(self) -> list[Any] | None:
+        self._has_begun = True
+        return None if self._has_ended else self._last
 
-        has_trained = bool(self._last)
+    def _advance(self, number: int, read: Callable[[Pass], list[Any]]) -> None:
         self._last = read(self._pass) if self._pass else []
         if not self._last:
-            self._has_ended = has_trained
+            self._has_ended = self._has_begun
             self._pass = next(self._passes)
             self._last = read(self._pass)
         self._next += 1
+        self._number = number

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from ..._agent import board
 from ..._auto import command
@@ -45,6 +45,8 @@ class Agreement:
     Peers can talk only once they have joined. The Trainer then begins again, as it does for auto_find_batch_size.
     """
 
+    is_alike: ClassVar[bool] = False  # the speaker has as many devices, so a later training need not wait for it
+
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
         self._key = f"devices/{next(_trainings)}"
@@ -61,7 +63,7 @@ class Agreement:
     def after_joining(self) -> None:
         """Leave the Trainer's loop if the batch must change."""
         is_due, self._is_due = self._is_due, False
-        if is_due and _take_batch_of_speaker(self._trainer, self._key):
+        if is_due and not Agreement.is_alike and _take_batch_of_speaker(self._trainer, self._key):
             raise _ResizedError
 
     def _loop(self, original: Callable[..., Any], batch_size: Any = None, **options: Any) -> Any:
@@ -87,13 +89,14 @@ def _take_batch_of_speaker(trainer: Any, key: str) -> bool:
     own, devices = rows_of(trainer), ranks.count() * max(trainer.args.n_gpu, 1)
     note: Any = ranks.from_first(partial(board.agree, key, [devices, own]))
     is_valid = isinstance(note, list) and len(note) == 2 and all(type(n) is int and 0 < n < MAX_ROWS for n in note)
-    rows: int = note[1] if is_valid and note[0] != devices else own
+    Agreement.is_alike = not is_valid or note[0] == devices
+    rows: int = own if Agreement.is_alike else note[1]
     if rows % devices:
         command.refuse(
             f"the run's batch has {rows} rows, as on its first host, and the {devices} devices of this one cannot "
             "divide that: choose another batch size, or start one process for each GPU with --peers gpus"
         )
-    if ranks.own() == 0:
+    if ranks.own() == 0 and is_valid and rows == note[1]:
         print(f"starling: the run's batch has {rows} rows, as on its first host", file=sys.stderr)
     if rows != own:
         _divide(trainer, rows)
