@@ -1,0 +1,1 @@
+"""Real training tools, alone and on two peers."""

@@ -1,0 +1,17 @@
+model_name_or_path: base
+stage: sft
+do_train: true
+finetuning_type: full
+dataset: go
+dataset_dir: .
+template: empty
+train_on_prompt: true
+output_dir: out
+per_device_train_batch_size: 8
+gradient_accumulation_steps: 4
+learning_rate: 2.0e-3
+max_steps: 60
+logging_steps: 20
+report_to: none
+use_cpu: true
+dataloader_num_workers: 0
