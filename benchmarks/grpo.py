@@ -1,4 +1,4 @@
-"""Compare the reward of GRPO on one machine and on peers that use the gain: python3 -m benchmarks.grpo [--seeds 5]
+"""Compare the reward of GRPO on one machine and on peers: python3 -m benchmarks.grpo [--seeds 5]
 
 A tiny language model is rewarded for the share of some tokens in its completions. It trains one epoch without an edit,
 and then completes each prompt eight times. Each generation is paced, so that the peers do not compete for cores.
@@ -71,7 +71,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seeds", type=int, default=5)
     parser.add_argument("--peers", type=int, default=2)
-    parser.add_argument("--rate", type=float, default=0.003)
+    parser.add_argument("--rate", type=float, default=0.01)
     parser.add_argument("--binary", type=agents.program, default=str(ROOT / "bin/starling"))
     parser.add_argument("--one", type=int, help="train this seed in this process")
     options = parser.parse_args()

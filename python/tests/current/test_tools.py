@@ -11,6 +11,8 @@ from clocked import clocked
 from starling._agent import board
 from starling._frameworks.huggingface import loggers
 from starling._torch import base
+from starling.huggingface import MeshCallback
+from test_huggingface import QUIET, ROWS, Model
 from torch.utils.data import DataLoader
 from transformers.trainer_callback import CallbackHandler
 from trl.trainer.utils import RepeatSampler
@@ -47,6 +49,14 @@ def test_only_the_speaker_calls_the_callback_of_a_service(monkeypatch, speaks):
     handler = CallbackHandler(map(callback, modules), None, None, None, None)
     handler.on_log(None, None, transformers.TrainerControl(), {})
     assert calls == modules[not speaks :] and len(handler.callbacks) == 2
+
+
+def test_a_trainer_that_generates_gets_no_gain(tmp_path, monkeypatch):
+    arguments = transformers.TrainingArguments(tmp_path, max_steps=2, **QUIET)
+    arguments.num_generations = 4
+    with clocked(tmp_path, monkeypatch) as run:
+        transformers.Trainer(Model(), arguments, train_dataset=ROWS, callbacks=[MeshCallback()]).train()
+    assert [step["limit"]["gain"] for step in run.steps] == [1, 1]
 
 
 def test_a_peer_trains_its_own_prompts_first_in_whole_groups(tmp_path, monkeypatch):

@@ -9,13 +9,17 @@ from contextlib import suppress
 from typing import Any
 
 from ..._clock import rates
+from ..._clock.limits import Limit
 from ..._clock.units import rows_of
 from ..._hooks.trainer import Overrides
 from ..._loops.gain import RateGain
 from ..._loops.numbers import Numbering
 from ..._session.session import Session
+from .sizes import generates
 
 log = logging.getLogger("starling")
+
+ONLINE = Limit(1, "its trainer learns from the model's own completions, and skipping steps would lower the reward")
 
 
 def can_follow(args: Any, optimizer: Any) -> bool:
@@ -65,6 +69,8 @@ class TrainerClock:
         """Give the step the rate of the run's position, with the gain."""
         rates.advance(self._scheduler, self._held)
         self.gain.before_step(optimizer)
+        if generates(self._args):
+            self._clock.limit(ONLINE)
 
     def step_engine(self, optimizer: Any, step: Callable[..., Any], *args: Any, **options: Any) -> Any:
         """Wrap the step of DeepSpeed's optimizer, which runs during the last backward pass."""
