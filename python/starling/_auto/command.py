@@ -13,6 +13,7 @@ from typing import NoReturn
 
 from .._hooks import project, source
 from .._session.processes import importing_main
+from ..link import Refused
 from ..mesh import Mesh
 
 COMMAND = os.environ.get("STARLING_ATTACH", "")
@@ -90,5 +91,7 @@ def refuse_search() -> NoReturn:
 
 
 def refuse(why: str) -> NoReturn:
-    """End the script, also if it catches every Exception."""
+    """End the script, also if it catches every Exception. Its agent does not take that for the end of the run."""
+    if Mesh.current is not None and Mesh.current.active:
+        Mesh.current.close(Refused("model", why))
     raise SystemExit(f"starling: {why}")

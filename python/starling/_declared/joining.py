@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from .._agent import board
-from .._auto import command
+from .._auto.command import claim, refuse
 from .._averaging.masters import is_partitioned
 from .._checks.watch import is_private
 from .._clock.units import rows_of
@@ -17,7 +17,6 @@ from ..pytorch import join as join_mesh
 from . import refusals
 from .models import normalises_rows
 from .passes import Start
-from .refusals import refuse
 from .steps import Steps
 
 MAX_LAG = 64  # steps that the other peers may have taken when this one joins; the agents keep as many sums
@@ -33,7 +32,7 @@ def join(model: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: 
         refuse(refusals.FEW_ROWS.format(2 * least, rows))
     if any(ranks.is_sharded(p) or is_partitioned(p) for p in model.parameters()):
         refuse(refusals.SHARDED)
-    command.claim("torch", "a loop over a DataLoader")
+    claim("torch", "a loop over a DataLoader")
     state = {f"optimizer {i + 1}": each for i, each in enumerate(optimizers())}
     # The script has taken a step, so its moving average may hold views of the parameters, which must therefore stay.
     mesh = join_mesh(model, None, None, "copied", "", **state)

@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from .._auto import command
+from .._auto.command import may_attach, refuse
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around
 from .._session import verification
@@ -21,7 +21,7 @@ from .._summing.replica import parameters_of
 from . import joining, refusals
 from .batches import Batches, Reader
 from .models import Calls
-from .refusals import Doubts, refuse
+from .refusals import Doubts
 from .steps import Steps
 
 log = logging.getLogger("starling")
@@ -60,7 +60,7 @@ class Loop:
         gradients.release()
 
     def _applies(self) -> bool:
-        return not self._is_aside and not fetching.is_worker() and command.may_attach()
+        return not self._is_aside and not fetching.is_worker() and may_attach()
 
     # Loaders.
 

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import NoReturn
 
-from .._auto import command
-from ..link import Refused
-from ..mesh import Mesh
+from .._auto.command import refuse
 
 PATIENCE = 3  # steps that show a loop to be unfit; libraries take single steps to create an optimizer's state
 
@@ -40,13 +37,6 @@ NO_JOINING = (
     "a loop under --loss cannot skip to step {}, so it can neither join this run nor resume it: other peers train on "
     "without this one; to begin anew, add --fresh, with the script's own option to resume if it has one"
 )
-
-
-def refuse(why: str) -> NoReturn:
-    """End the script. Its agent neither takes that for the end of the run, nor starts it again."""
-    if Mesh.current is not None:
-        Mesh.current.close(Refused("model", why))
-    command.refuse(why)
 
 
 class Doubts:

@@ -70,7 +70,7 @@ class Sharing:
         if not mesh.session.clock.reading.sums:
             self.decline("its agent does not sum gradients, so upgrade starling")
         elif holders is None and not self._is_replicated():
-            self.decline("with FSDP or DeepSpeed only the Hugging Face Trainer can, and divided layers rule it out")
+            self.decline("it uses DeepSpeed or divides its model, which needs the Hugging Face Trainer to share")
         elif self.replica.keeps_layers:
             self.decline("it trains parameters that stay at this peer")
         elif mesh.ranks > 1 and self.order.ranks_read_alike():

@@ -105,7 +105,7 @@ def test_a_peer_reads_a_stream_from_the_step_of_the_run(tmp_path, monkeypatch, s
             return {"loss": self.weight.sum()}
 
     seen = []
-    options = {"per_device_train_batch_size": 1, "gradient_accumulation_steps": 2, "max_steps": 7, **QUIET}
+    options = QUIET | {"per_device_train_batch_size": 1, "gradient_accumulation_steps": 2, "max_steps": 7}
     with clocked(tmp_path, monkeypatch, start=start, tasks=always((0, 1))):
         arguments = TrainingArguments("out", **options)
         Trainer(Model(1, 1), arguments, train_dataset=Numbers(), callbacks=[MeshCallback()]).train()

@@ -151,6 +151,8 @@ def test_a_joining_peer_passes_a_short_last_batch(train):
     assert len(train(always((0, 16)), start=3, data=ROWS[:102]).model.seen) == 3 * 102 - 6 - 3 * 16
 
 
-def test_a_stream_is_trained_whole(train, caplog):
-    assert len(train(always((0, 4)), data=stream(), max_steps=3).model.seen) == 48
-    assert "does not share its batches: its data set has no length" in caplog.text
+@pytest.mark.parametrize(("tasks", "steps"), [([(4, 4)], (4, 20, 36)), ("whole", range(0, 48, 4))])
+def test_a_stream_is_shared_or_read_whole(train, caplog, tasks, steps):
+    seen = train(lambda _: tasks, data=stream(), max_steps=3).model.seen
+    assert seen == [first + row for first in steps for row in range(4)]
+    assert "does not share" not in caplog.text

@@ -14,7 +14,7 @@ SAVED = {
 }
 
 
-@pytest.mark.parametrize("framework", SAVED)
+@pytest.mark.parametrize("framework", ["huggingface", "lightning", pytest.param("keras", marks=pytest.mark.long)])
 def test_a_trainer_attaches_and_divides_its_evaluations(tmp_path, framework):
     output = launch(tmp_path, f"trainers.py {framework}", KERAS_BACKEND="torch")
     first, second = results(tmp_path)

@@ -132,7 +132,8 @@ class TrainerBatches:
         if self._rows.obstacle:
             self._layout = self._layout._replace(splits=False)
             if self._layout.micro_batches == ranks.count():
-                self._sharing.decline(f"a step has one micro-batch for each process, and {self._rows.obstacle}")
+                whose = "a step" if ranks.count() == 1 else "each process's step"
+                self._sharing.decline(f"{whose} has one micro-batch, and {self._rows.obstacle}")
         self._taken = self._gathered = None
         self._sharing.sizes = partial(self._sizes, iterator)
         return self._sharing.begin(Batch(self._layout, number, *self._source.place_of(number)))
