@@ -3,8 +3,10 @@
 import gc
 import os
 import pathlib
+import random
 import signal
 import sys
+import zlib
 from importlib.util import find_spec
 
 import pytest
@@ -46,6 +48,17 @@ def hide_the_runner():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(variables, "is_ours", lambda module: is_ours(module) or str(module).startswith(runner))
         yield
+
+
+@pytest.fixture(autouse=True)
+def seed_by_name(request):
+    """Give each test the same random numbers in every run, whichever tests have preceded it."""
+    seed = zlib.crc32(request.node.name.encode())
+    random.seed(seed)
+    if numpy := sys.modules.get("numpy"):
+        numpy.random.seed(seed)
+    if torch := sys.modules.get("torch"):
+        torch.default_generator.manual_seed(seed)
 
 
 @pytest.fixture

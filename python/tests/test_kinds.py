@@ -98,3 +98,9 @@ def test_a_copy_lags_as_on_one_machine(tmp_path, monkeypatch, rate, lag, inside)
             optimizer.step()
             behind = update(step)
     assert behind == pytest.approx(lag, rel=0.05)
+
+
+@pytest.mark.parametrize("seed", [34, 44])
+def test_rounding_does_not_make_a_steady_rate_look_like_a_falling_one(tmp_path, monkeypatch, seed):
+    torch.manual_seed(seed)
+    test_a_copy_lags_as_on_one_machine(tmp_path, monkeypatch, lambda step, count: 0.02, 49, inside=True)

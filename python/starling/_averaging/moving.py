@@ -21,6 +21,7 @@ Pairs = list[tuple[Any, Any]]  # the tensors of a copy, each with the parameter 
 PERIOD = 256  # steps between two measurements; before that they begin at the powers of two
 MEASURED = 2  # consecutive steps in which a copy must move. One that moves at every N-th step number is right as it is.
 MAX_ERROR = 0.2  # of the fit, relative to the copy's change
+ROUNDING = 1e-3  # of that error
 # If 1 / rate grows faster with each step, the copy counts its updates, as a plain mean does. It then spans the same
 # share of the run with any number of steps.
 MAX_GROWTH = 0.02
@@ -96,8 +97,10 @@ class _Follower:
             return
         (before, earlier), (after, later) = self._before, self._samples()
         self._before = []
-        # The script updates the copy either before the optimizer's step or after it.
-        error, rate = min(_fit(after - before, model - before) for model in (earlier, later))
+        # The script updates the copy before the optimizer's step or, as most do, after it. Both fit a model that moves
+        # in a straight line, but with other rates, and alternating between those would look like a falling rate.
+        before_step, after_step = (_fit(after - before, model - before) for model in (earlier, later))
+        error, rate = before_step if before_step[0] + ROUNDING < after_step[0] else after_step
         self._rates.append(rate if error < MAX_ERROR and 0 < rate < 1 else 0.0)
         if len(self._rates) == MEASURED:
             self._conclude(min(self._rates), step)
