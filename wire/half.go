@@ -24,15 +24,20 @@ func HalfHash(hash string, isHalf bool) string {
 
 // halfHash returns the arguments of HalfHash. The hash is empty if the hello has no such word.
 func (h Hello) halfHash() (hash string, isHalf bool) {
+	if hash := h.habit(halfBase); hash != "" {
+		return hash, true
+	}
+	return h.habit(widerBase), false
+}
+
+// habit returns the rest of the first word of Habits that has a prefix, or "" if there is none.
+func (h Hello) habit(prefix string) string {
 	for word := range strings.FieldsSeq(h.Habits) {
-		if hash, ok := strings.CutPrefix(word, halfBase); ok {
-			return hash, true
-		}
-		if hash, ok := strings.CutPrefix(word, widerBase); ok {
-			return hash, false
+		if rest, ok := strings.CutPrefix(word, prefix); ok {
+			return rest
 		}
 	}
-	return "", false
+	return ""
 }
 
 // HasHalfHash reports whether the peer may admit one whose signature has another hash.

@@ -64,6 +64,9 @@ func onFirstHost(s launcher.Settings) launcher.Settings {
 	s.Output = ""
 	s.Peers = []launcher.Peer{s.Peers[0]}
 	s.Peers[0].Name = lonePeer
+	if s.Peers[0].PerGPU {
+		s.Peers[0].Count = 1
+	}
 	s.Set = slices.DeleteFunc(slices.Clone(s.Set), func(pair string) bool {
 		return strings.HasPrefix(pair, "train.min_peers=")
 	})
@@ -71,12 +74,13 @@ func onFirstHost(s launcher.Settings) launcher.Settings {
 }
 
 func (r *runFlags) checkComparable(flag string) error {
+	countsGPUs := slices.ContainsFunc(r.settings.Peers, func(p launcher.Peer) bool { return p.PerGPU })
 	switch {
 	case r.detach || r.resume:
 		return usage("%s times two new runs: leave out --detach and --resume", flag)
-	case slices.ContainsFunc(r.settings.Peers, func(p launcher.Peer) bool { return p.PerGPU }):
+	case countsGPUs && !r.verifies:
 		return usage("%s needs to know the peers in advance: give --peers a number", flag)
-	case len(r.settings.Peers) < 2:
+	case len(r.settings.Peers) < 2 && !countsGPUs:
 		return usage("%s needs at least two peers: name more in --hosts or --peers", flag)
 	}
 	return nil

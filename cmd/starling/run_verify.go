@@ -3,6 +3,7 @@ package main
 // This file has starling run --verify. It makes the two runs of --compare, but ends each after a few steps.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,8 +30,7 @@ func (r *runFlags) verify(ctx context.Context, l launched) (err error) {
 	v := newVerifier(l)
 	defer func() { err = errors.Join(err, v.clean(context.WithoutCancel(ctx))) }()
 	settings := v.settings(r.settings)
-	l.Say("verify", "%s trains a few steps alone, and then %d peers share them", settings.Peers[0].Name,
-		len(settings.Peers))
+	l.Say("verify", "%s trains a few steps alone, and then all peers share them", settings.Peers[0].Name)
 	alone, err := v.records(ctx, onFirstHost(settings))
 	if err != nil {
 		return err
@@ -38,6 +38,9 @@ func (r *runFlags) verify(ctx context.Context, l launched) (err error) {
 	shared, err := v.records(ctx, settings)
 	if err != nil {
 		return err
+	}
+	if len(shared) < 2 {
+		return usage("--verify needs at least two peers, and --peers gpus has found one: name more in --hosts")
 	}
 	report := verification.Compare(alone[0], shared, r.loss)
 	for _, line := range report.Lines {
@@ -71,13 +74,11 @@ func newVerifier(l launched) verifier {
 	}
 }
 
-// settings gives both runs the same seed. The user's own values come later, and so take precedence.
+// settings gives both runs the same seed. Values from --env come later, and so take precedence.
 func (v verifier) settings(s launcher.Settings) launcher.Settings {
 	seed := fmt.Sprint(launcher.NewSeed())
 	for _, name := range []string{host.SeedVariable, "PYTHONHASHSEED"} {
-		if _, given := os.LookupEnv(name); !given {
-			s.Env = append([]string{name + "=" + seed}, s.Env...)
-		}
+		s.Env = append([]string{name + "=" + cmp.Or(os.Getenv(name), seed)}, s.Env...)
 	}
 	s.Env = append(s.Env, host.VerifyVariable+"=1")
 	s.Set = append([]string{alwaysShare, "worker.restarts=0"}, s.Set...)

@@ -271,6 +271,8 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 	case f.waiting.holdup == hanging:
 		return f.leaveRunning(fmt.Sprintf("the launcher has seen no step for %s", longLimit),
 			"if the script hangs, stop the run and set worker.timeout")
+	case count(views, host.Failed) > 0 && r.DeclaresLoss():
+		return fmt.Errorf("%w\na run with --loss cannot resume: --fresh begins anew", Failure(views))
 	case count(views, host.Failed) > 0:
 		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", Failure(views),
 			hint.Command("run", "fetch"))

@@ -70,7 +70,8 @@ func differenceOf(alone, shared Record, includes func(Gradient) bool) (d differe
 func (r *Report) compareGradients(alone, shared Record, loss string) {
 	d := differenceOf(alone, shared, func(g Gradient) bool { return !alone.BatchNorm || !g.BatchNorm })
 	if d.steps == 0 {
-		r.say("gradients", "not compared, because the peers have shared no step with a finite gradient")
+		r.Failure = "the gradients could not be compared, because the peers have shared no step with a finite " +
+			"gradient: see the warnings above, or try the job in float32"
 		return
 	}
 	rounding := float32Rounding
@@ -131,7 +132,7 @@ func limitOf(shared []Record, step float64) string {
 	work := func(r Record) float64 { return r.mean(func(s Step) float64 { return s.Work }) }
 	waits := func(r Record) float64 { return r.mean(func(s Step) float64 { return s.Exchange }) }
 	last := slices.MinFunc(shared, func(a, b Record) int { return cmp.Compare(waits(a), waits(b)) })
-	if work(slices.MaxFunc(shared, func(a, b Record) int { return cmp.Compare(work(a), work(b)) })) == 0 {
+	if !slices.ContainsFunc(shared, func(r Record) bool { return work(r) > 0 }) {
 		return ""
 	}
 	exchange := min(waits(last)/step, 1)

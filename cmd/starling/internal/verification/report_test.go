@@ -30,6 +30,7 @@ func TestADifferenceOfTheGradientsIsExplained(t *testing.T) {
 		"noise":               {frozen: []float64{0, 1}, live: unit, noise: true, line: "draws noise"},
 		"wrong despite noise": {frozen: []float64{0, 2}, live: []float64{2, 0}, loss: "sum", noise: true, failure: "mean"},
 		"tokens":              {frozen: []float64{1, 0.1}, live: unit, line: "only about a mean"},
+		"nothing to compare":  {failure: "could not be compared"},
 		"negatives":           {frozen: []float64{0, 1}, live: unit, failure: "relates the rows"},
 	} {
 		alone := withGradients(unit, unit)
