@@ -251,7 +251,7 @@ class Group(Mesh):
             setattr(self, name, outcome.fields[name])
         self.data = Data(*outcome.fields["data"])
         self.session.stopped, self.session.checked = outcome.fields["stopped"], outcome.fields["checked"]
-        self.session.clock.adopt(Reading(*outcome.fields["clock"]))
+        self.session.clock.adopt(Reading(*outcome.fields["clock"]), outcome.fields["unit"])
         if self.peer and not outcome.failure:
             self._holdings.model.after_turn(outcome.changed, outcome.fields["final"])
             if outcome.fields["fetched"] and not outcome.closed:
@@ -330,6 +330,7 @@ class Group(Mesh):
         ending = {"stopped": self.session.stopped, "checked": self.session.checked}
         fields: dict[str, Any] = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
         fields["clock"], fields["final"] = tuple(self.session.clock.reading), self.connection.finished
+        fields["unit"] = self.session.clock.unit.export()
         fields["fetched"] = self._loss is not None or changed
         for remote in self._remotes:
             remote.send("release", fields, changed, self.session.closed, failure)

@@ -87,7 +87,7 @@ class MeshCallback(_Callback):
         if self.mesh.session.clock.reading.clocked and can_follow(trainer):
             self._clock = LightningClock(self.mesh.session, trainer)
             loader, *others = _loaders(trainer)
-            self.mesh.session.clock.learn_rows(rows_of(loader) * trainer.accumulate_grad_batches)
+            self.mesh.session.clock.learn_rows(rows_of(loader) * trainer.accumulate_grad_batches * self.mesh.ranks)
             if self.mesh.session.decision.applies:
                 self._follow_speaker(trainer)
             if self._share(trainer):

@@ -101,7 +101,7 @@ class Clock:
         self.allows_gain = False
 
     def learn_rows(self, rows: int) -> None:
-        """Record the rows in an iteration of the loop. 0 says that they are unknown."""
+        """Record the rows in an iteration of the loop, at all ranks together. 0 says that they are unknown."""
         self.rows = rows
 
     def take_all_steps(self) -> None:
@@ -169,9 +169,10 @@ class Clock:
         """Take the run's settings from the agent's first message."""
         self.reading = self.reading._replace(**{key: bool(welcome.get(key)) for key in ("clocked", "sharing", "sums")})
 
-    def adopt(self, reading: Reading) -> None:
-        """Take the reading of rank 0, at another rank of a process group."""
+    def adopt(self, reading: Reading, unit: list[Any]) -> None:
+        """Take the reading and the exported unit of rank 0, at another rank of a process group."""
         self.reading = reading
+        self.unit.follow(unit)
 
     def read(self, answer: Mapping[str, Any]) -> None:
         """Take the clock from the message that ends the agent's turn."""

@@ -67,10 +67,20 @@ class Unit:
         self.scale = run.length / own.length
         self.share = min(self.scale * own.stride / run.stride, 1)
         log.warning(
-            "this peer's batch has %d rows and the largest has %d, so its steps count by their samples",
+            "this peer's batch has %d rows and the largest has %d, so its steps count by their samples and the peers "
+            "cannot share batches; if the hosts have unequal numbers of GPUs, add --peers gpus",
             own.rows,
             run.rows,
         )
+
+    def export(self) -> list[Any]:
+        """Return what the other ranks of a process group must know."""
+        return [list(self.run or ()), self.scale, self.share, self.unreported]
+
+    def follow(self, exported: list[Any]) -> None:
+        """Take the result of export at rank 0."""
+        run, self.scale, self.share, self.unreported = exported
+        self.run = Shape(*run) if run else None
 
     def count(self, steps: int) -> int:
         """Return how many of the run's steps some steps of this loop complete."""

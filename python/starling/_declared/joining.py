@@ -8,30 +8,27 @@ from typing import Any
 
 from .._agent import board
 from .._auto.command import claim, refuse
-from .._averaging.masters import is_partitioned
 from .._checks.watch import is_private
 from .._clock.units import rows_of
 from .._summing import ranks
+from .._summing.traces import is_batch_norm
 from ..mesh import Mesh
 from ..pytorch import join as join_mesh
 from . import refusals
-from .models import normalises_rows
 from .passes import Start
 from .steps import Steps
 
 MAX_LAG = 64  # steps that the other peers may have taken when this one joins; the agents keep as many sums
 
 
-def join(model: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: bool) -> Steps:
-    """Return the steps of a model in the run."""
-    least = 2 if normalises_rows(model) else 1
+def join(model: Any, engine: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: bool) -> Steps:
+    """Return the steps of a model in the run. engine is that of DeepSpeed, or None."""
+    least = 2 if any(map(is_batch_norm, model.modules())) else 1
     rows = rows_of(start.loader) or start.size
     if not start.size:
         refuse(refusals.NO_SAMPLES)
     if rows < 2 * least:
         refuse(refusals.FEW_ROWS.format(2 * least, rows))
-    if any(ranks.is_sharded(p) or is_partitioned(p) for p in model.parameters()):
-        refuse(refusals.SHARDED)
     claim("torch", "a loop over a DataLoader")
     state = {f"optimizer {i + 1}": each for i, each in enumerate(optimizers())}
     # The script has taken a step, so its moving average may hold views of the parameters, which must therefore stay.
@@ -39,7 +36,10 @@ def join(model: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: 
     _check_run(mesh)
     mesh.session.coverage = None
     mesh.session.keeps_order = True
-    return Steps(mesh, optimizers, rows, least, is_sum)
+    steps = Steps(mesh, engine, optimizers, rows, least, is_sum)
+    if not steps.sharing.offers:
+        refuse(refusals.DECLINED)
+    return steps
 
 
 def _check_run(mesh: Mesh) -> None:

@@ -20,6 +20,7 @@ from .._summing import ranks
 from .._summing.replica import parameters_of
 from . import joining, refusals
 from .batches import Batches, Reader
+from .engines import Engines
 from .models import Calls
 from .refusals import Doubts
 from .steps import Steps
@@ -43,12 +44,14 @@ class Loop:
         self._batches = Batches(self._before_batch)
         self._calls = Calls()
         self._doubts = Doubts()
+        self._engines = Engines(self._sum)
         self._optimizers: list[weakref.ref[Any]] = []  # that have stepped
         self._steps: Steps | None = None  # while it takes part in the run
         self._is_patched = False
         self._is_aside = False  # it is joining, or has left the run
         self._is_in_backward = False
         self._passes_in_step: int | None = None  # backward passes since an optimizer's step began; None outside one
+        self._is_summing = False  # that may take a backward pass of its own
         self._scales = False  # the loss of a backward pass is not the script's
 
     def install(self) -> None:
@@ -73,6 +76,7 @@ class Loop:
         if self._steps is None and self._batches.has_trained and self._is_patched:
             self._join()
         if self._steps is None:
+            self._engines.patch()
             self._calls.open()
         else:
             self._turn(self._steps)
@@ -85,7 +89,7 @@ class Loop:
         return original(scaler, *args, **options)
 
     def _before_backward(self, loss: Any) -> None:
-        if not self._applies():
+        if not self._applies() or self._is_summing:
             return
         self._is_in_backward = True
         if self._passes_in_step is not None:
@@ -100,21 +104,31 @@ class Loop:
             gradients.release()
             steps.reuses_batches |= steps.is_summed and not is_fresh
             self._turn(steps)
-            is_known = getattr(loss, "numel", int)() == 1 and not self._scales
-            steps.before_backward(portion, loss if is_known else None)
+            engine = self._engines.current
+            is_scaled = self._scales or engine is not None and engine.fp16_enabled()
+            steps.before_backward(portion, loss, is_loss=getattr(loss, "numel", int)() == 1 and not is_scaled)
 
     def _after_backward(self) -> None:
         self._is_in_backward = False
-        if self._steps:
-            self._steps.after_backward()
-            gradients.before_use(self._steps.ids, self._sum)
+        steps = self._steps
+        if steps is None or self._is_summing:
+            return
+        steps.after_backward()
+        if self._engines.current is None:  # an engine reads the gradients after each backward pass
+            gradients.before_use(steps.ids, self._sum, steps.classes)
 
     def _sum(self) -> None:
         gradients.release()
         steps, this = self._steps, self._batches.current
-        if steps and this and steps.sum(ends_pass=this.has_ended):
-            self._doubts.note(refusals.MASTERS, not steps.has_had_gradients)
-            self._doubts.note(refusals.KEPT_BATCHES, steps.lacks_rows and this.replays)
+        if steps is None or this is None or not steps.awaits_sum:
+            return
+        self._is_summing = True
+        try:
+            steps.sum(ends_pass=this.has_ended)
+        finally:
+            self._is_summing = False
+        self._doubts.note(refusals.MASTERS, not steps.has_had_gradients)
+        self._doubts.note(refusals.KEPT_BATCHES, steps.lacks_rows and this.replays)
 
     def _turn(self, steps: Steps) -> None:
         steps.turn()
@@ -140,14 +154,23 @@ class Loop:
         if optimizer not in self._stepping():
             self._optimizers.append(weakref.ref(optimizer))
         self._passes_in_step = 0
-        if steps := self._steps:
+        if engine := self._engines.current:
+            self._check_engine(engine, optimizer)
+        elif steps := self._steps:
             self._sum()
             if any(p.grad is not None and id(p) not in steps.ids for p in parameters_of(optimizer)):
                 self._leave(steps)
-        elif verification.is_wanted():  # the peers must compare their gradients at the initial weights
+        if self._steps is None and not self._is_aside and verification.is_wanted():
             self._after_step(optimizer, None)
-            return False
+            return False  # the peers must compare their gradients at the initial weights
         return True
+
+    def _check_engine(self, engine: Any, optimizer: Any) -> None:
+        """Stop unless the gradient that an optimizer is about to apply is the engine's, and has been summed."""
+        if optimizer is not engine.basic_optimizer:
+            refuse(refusals.TWO_ENGINES)
+        if self._steps and self._steps.awaits_sum:
+            refuse(refusals.NO_BOUNDARY)
 
     def _after_step(self, optimizer: Any, _loss: Any) -> None:
         if self._passes_in_step is None:  # it has wrapped another optimizer
@@ -166,15 +189,17 @@ class Loop:
         this = self._batches.current
         if this is None or this.start is None:
             return
+        engine = self._engines.current
         trained = [p for each in self._stepping() for p in parameters_of(each) if p.requires_grad]
-        model = self._calls.model_of(trained)
+        model = engine.module if engine else self._calls.model_of(trained)
+        optimizers = (lambda: [engine.optimizer]) if engine else self._stepping
         self._calls.close()
         self._is_aside = True  # the signature of the data may need a loader
         self._batches.order.begin(this.start)
-        self._steps = steps = joining.join(model, self._stepping, this.start, self._is_sum)
+        self._steps = steps = joining.join(model, engine, optimizers, this.start, self._is_sum)
         self._is_aside = False
         steps.sharing.describe = lambda _: self._batches.order.describe()
-        atexit.register(_finish, steps)
+        atexit.register(self._finish, steps)
 
     def _leave(self, steps: Steps) -> None:
         """End the run, and leave the rest of the script as it is."""
@@ -187,14 +212,14 @@ class Loop:
         self._steps = None
         self._is_aside = True
 
-
-def _finish(steps: Steps) -> None:
-    """Count the last step. This runs before the mesh closes."""
-    gradients.release()
-    mesh, error = steps.mesh, getattr(sys, "last_value", None)
-    if error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped:
-        if ranks.count() == mesh.ranks:  # or else the script has destroyed its process group
-            steps.sum(ends_pass=True)  # batches without an optimizer step have still changed the buffers
-        steps.turn()
-    elif isinstance(error, (RuntimeError, ValueError, IndexError)) and mesh.steps < refusals.PATIENCE:
-        print(FEWER_ROWS, file=sys.stderr)
+    def _finish(self, steps: Steps) -> None:
+        """Count the last step. This runs before the mesh closes."""
+        gradients.release()
+        mesh, error = steps.mesh, getattr(sys, "last_value", None)
+        if error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped:
+            if ranks.count() == mesh.ranks:  # or else the script has destroyed its process group
+                self._is_summing = True
+                steps.sum(ends_pass=True)  # batches without an optimizer step have still changed the buffers
+            steps.turn()
+        elif isinstance(error, (RuntimeError, ValueError, IndexError)) and mesh.steps < refusals.PATIENCE:
+            print(FEWER_ROWS, file=sys.stderr)

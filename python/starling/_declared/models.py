@@ -43,8 +43,3 @@ class Calls:
             for i, p in enumerate(left.values()):
                 parts[-1].register_parameter(str(i), p)
         return parts[0] if len(parts) == 1 else nn.ModuleList(parts)
-
-
-def normalises_rows(model: nn.Module) -> bool:
-    """Report whether a model has a layer that needs several rows."""
-    return any(isinstance(layer, nn.modules.batchnorm._BatchNorm) for layer in model.modules())

@@ -26,7 +26,9 @@ MASTERS = (
     "backward does not reach this optimizer's parameters, as with master weights, so --loss cannot sum their "
     "gradients: use torch.autocast instead"
 )
-SHARDED = "--loss cannot sum the gradients of FSDP or DeepSpeed: use DDP, or one process with --peers gpus"
+DECLINED = "--loss needs peers that share batches: remove the cause that the warning above names, or leave --loss out"
+TWO_ENGINES = "--loss follows one optimizer of DeepSpeed, and this loop has a further one: use DDP or FSDP2 instead"
+NO_BOUNDARY = "DeepSpeed steps where --loss has not seen its accumulation end: let it count that, or use DDP or FSDP2"
 PRIVATE = "Opacus clips the gradient of each row, so it cannot be used with --loss: use starling.wrap"
 NO_SHARING = "--loss needs peers that share batches, which the run's settings rule out: leave out --set"
 OTHER_RANKS = (

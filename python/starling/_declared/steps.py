@@ -6,6 +6,7 @@ from collections.abc import Callable
 from statistics import fmean
 from typing import Any
 
+from .._devices.shards import is_sharded
 from .._loops.gain import GradientScale
 from .._summing.sharing import Sharing
 from .._summing.step import Batch, Layout, Piece, SharedStep, Step
@@ -18,7 +19,9 @@ MAX_PARTS = 4096  # of a step; each needs a value in the vector
 class Steps:
     """Call portion for each batch, before_backward for each backward pass, and then sum. turn ends the step."""
 
-    def __init__(self, mesh: Mesh, optimizers: Callable[[], list[Any]], rows: int, least: int, is_sum: bool) -> None:
+    def __init__(
+        self, mesh: Mesh, engine: Any, optimizers: Callable[[], list[Any]], rows: int, least: int, is_sum: bool
+    ) -> None:
         """A batch usually has rows rows, and a portion needs least. is_sum says that the loss is no mean."""
         self.mesh = mesh
         self._least = least
@@ -27,9 +30,11 @@ class Steps:
         mesh.session.clock.begin_without_total()
         self.sharing = Sharing(mesh, None, optimizers)
         self.sharing.has_loader = True
-        self.sharing.open()
+        self.sharing.open(engine=engine)
         self._parameters = self.sharing.replica.parameters
         self.ids = set(map(id, self._parameters))
+        self.classes = set(map(type, self._parameters))
+        self._scales_losses = engine is not None or any(map(is_sharded, self._parameters))  # see before_backward
         self._modes = self._current_modes()  # in the last backward pass
         self.reuses_batches = False  # a batch has several sums, as in a GAN
         self._scale = GradientScale()
@@ -41,7 +46,7 @@ class Steps:
         self._earlier: list[Any] = []  # the gradients before the first of those
         self._is_timed = False  # the step has begun before its first forward pass
         self.is_summed = False
-        self.has_had_gradients = False  # a backward pass has reached the parameters
+        self.has_had_gradients = engine is not None  # a backward pass has reached the parameters
         self.lacks_rows = False  # the last sum did not cover its batches
 
     def is_in_training_mode(self) -> bool:
@@ -75,8 +80,11 @@ class Steps:
         parts = self._piece.parts
         return portion_of(size, range(parts[0], parts[-1] + 1) if parts else range(0), self._piece.of, self._least)
 
-    def before_backward(self, portion: Portion, loss: Any) -> None:
-        """Weigh the gradients of a backward pass. loss may be None."""
+    def before_backward(self, portion: Portion, roots: Any, is_loss: bool) -> None:
+        """Weigh the gradients of a backward pass from one tensor or several. is_loss says that it is the script's loss.
+
+        Hooks on the parameters leave the gradients of the inputs as they are. FSDP2 and DeepSpeed would bypass them.
+        """
         self.turn()
         if self._step is None:
             self.begin()
@@ -91,21 +99,29 @@ class Steps:
         else:
             share = portion.share
         factor = share / portion.size if self._is_sum else share
-        self._scale.scale([p for p in self._parameters if p.requires_grad], factor)
+        scaled = self._parameters
+        if self._scales_losses:
+            scaled = list(roots) if isinstance(roots, (list, tuple)) else [roots]
+        self._scale.scale([tensor for tensor in scaled if tensor.requires_grad], factor)
         self._shares.append(share)
-        if loss is not None:
-            self._losses.append(loss.detach().float().reshape(()) * factor)
+        if is_loss:
+            self._losses.append(roots.detach().float().reshape(()) * factor)
+
+    @property
+    def awaits_sum(self) -> bool:
+        """Whether a backward pass has left gradients of this peer's own."""
+        return bool(self._shares)
 
     def after_backward(self) -> None:
         """Stop timing the task. An evaluation may come before its next batch."""
         if self._step is not None:
             self._step.end_work()
 
-    def sum(self, ends_pass: bool) -> bool:
-        """Replace this peer's gradients by those of all. Report whether there was a backward pass to sum."""
+    def sum(self, ends_pass: bool) -> None:
+        """Replace this peer's gradients by those of all, if there was a backward pass."""
         step, shares = self._step, self._shares
         if step is None or not shares:
-            return False
+            return
         self._shares = []
         self._scale.release()
         self.has_had_gradients = self.has_had_gradients or any(p.grad is not None for p in self._parameters)
@@ -124,7 +140,6 @@ class Steps:
         self.is_summed = True
         if self.reuses_batches and not ends_pass:  # the batch's next forward pass needs noise of its own
             self.mesh.session.generators.seed(f"{self.mesh.peer} {self.mesh.rank} {self._number}")
-        return True
 
     def end_pass(self) -> None:
         """Give all peers the same random numbers, with which the script may shuffle its data."""

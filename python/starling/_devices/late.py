@@ -7,6 +7,8 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+from .shards import gathered
+
 
 class Late:
     """Lets those numbers travel with the next copy of parameters, and keeps them until a message can carry them."""
@@ -90,5 +92,5 @@ class Late:
 
 def _plain(tensor: Any) -> Any:
     """Return an ordinary tensor outside autograd. A gradient norm under FSDP2, for example, is a DTensor."""
-    whole = tensor.detach().full_tensor() if hasattr(tensor, "device_mesh") else tensor.detach()
+    whole = gathered(tensor.detach())
     return whole.as_subclass(sys.modules["torch"].Tensor) if hasattr(whole, "as_subclass") else whole

@@ -16,10 +16,11 @@ from .._agent.spans import Span
 from .._agent.stream import CHUNK, Stream
 from .._checks.watch import local
 from .._devices.transfers import batches
+from .._devices.shards import is_sharded
 from ..link import Link
 from ..model import DTYPE_NAMES, Model
 from .division import Division, Piece
-from .local import Holdings, is_sharded, raw_type, split_dimensions
+from .local import Holdings, raw_type, split_dimensions
 from .remote import Remote
 
 SLICE = "\0starling shard "  # followed by the slice's index; checkpoints hold this text and the key "shards"

@@ -15,14 +15,10 @@ from .._agent.archive import bytes_of
 from .._checks.watch import local, sample
 from .._devices import transfers
 from .._devices.host import fetch
+from .._devices.shards import is_sharded
 from ..link import Refused
 from ..model import DTYPE_NAMES
 from .division import Box, Slice, cut, size_of, whole
-
-
-def is_sharded(value: Any) -> bool:
-    """Report whether a value is a DTensor, without importing that class."""
-    return isinstance(value, torch.Tensor) and hasattr(value, "device_mesh")
 
 
 def split_dimensions(name: str, tensor: Any) -> list[int | None]:

@@ -13,12 +13,15 @@ USE = Hook(
     "notice when the script uses a gradient", "the script stops; use a tested version of PyTorch, or starling.wrap"
 )
 
+_patched: list[Any] = []  # the classes that have the property
 
-def before_use(parameters: Collection[int], call: Callable[[], None]) -> bool:
+
+def before_use(parameters: Collection[int], call: Callable[[], None], classes: Collection[type] = ()) -> bool:
     """Make the next access to grad of some parameters, given by their ids, call a function first.
 
-    The class Parameter has a property until then, or until release. Report whether that is possible.
+    Parameter and some further classes have a property until then, or until release. Report whether that is possible.
     """
+    release()
     with USE.guard():
         stored: Any = vars(torch._C.TensorBase if hasattr(torch._C, "TensorBase") else torch._C._TensorBase)["grad"]
 
@@ -35,12 +38,14 @@ def before_use(parameters: Collection[int], call: Callable[[], None]) -> bool:
             complete(parameter)
             stored.__set__(parameter, value)
 
-        torch.nn.Parameter.grad = property(get, put, put)  # type: ignore[assignment]
+        _patched.extend(kind for kind in {torch.nn.Parameter, *classes} if "grad" not in vars(kind))
+        for kind in _patched:
+            kind.grad = property(get, put, put)
         return True
     return False
 
 
 def release() -> None:
     """Undo before_use."""
-    if "grad" in vars(torch.nn.Parameter):
-        del torch.nn.Parameter.grad
+    while _patched:
+        del _patched.pop().grad

@@ -9,6 +9,7 @@ from typing import Any
 
 from .._hooks import backward
 from .._hooks.accelerator import Counter
+from .._summing.holders import ShardHolders
 from .._summing.sharing import SEVERAL_GRADIENTS, Sharing
 from .._summing.step import Batch, Piece, Step
 from ..mesh import Mesh
@@ -46,7 +47,8 @@ class Accumulation:
 
     def _batch(self, size: int, repeats: bool, number: int, epoch: int, length: int) -> Batch:
         """Describe a step that has length of the usual size micro-batches."""
-        layout = sharing.layout_of(self._loader, size, self.splits)._replace(repeats=repeats)
+        splits = self.splits and not isinstance(self._sharing.averaged, ShardHolders)  # its parameters take no hooks
+        layout = sharing.layout_of(self._loader, size, splits)._replace(repeats=repeats)
         if not self._loop.sets_rates:
             self._sharing.decline("its optimizer has no learning rate that Starling can set")
         self._last_pass = 0

@@ -101,7 +101,7 @@ class Passes:
                 return
             clock = self._mesh.session.clock
             if not clock.rows:
-                clock.learn_rows(rows_of(self._loader, batch[0]) * self._accumulation)
+                clock.learn_rows(rows_of(self._loader, batch[0]) * self._accumulation * self._mesh.ranks)
             epoch, first, self._begun = self._epoch, not self._begun, True
             index = upcoming % self._size
             skipped = min(self._loop.enter(upcoming), index)

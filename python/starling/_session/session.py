@@ -143,7 +143,7 @@ class Session:
         verification.count_step(self.mesh)
         self.succession.step()
         self.generators.step()
-        if self.decision.applies:
+        if self.decision.ends_together and self.mesh.rank == 0:
             self.clock.compare_batches()
         if self.clock.skips:
             self._prepare_to_skip()

@@ -11,9 +11,10 @@ import torch
 from .._checks.watch import local
 from .._hooks.patches import around
 from .._session import verification
+from .._session.generators import Generators
 from .channel import Channel
 from .codes import EXACT
-from .traces import without_dropout
+from .traces import is_batch_norm, sample_gradient, without_dropout
 
 DROPOUTS = ("dropout", "dropout1d", "dropout2d", "dropout3d", "alpha_dropout", "feature_alpha_dropout")
 SAMPLED_VALUES = 1 << 14  # of each gradient
@@ -35,8 +36,7 @@ def sketch(parameters: list[Any]) -> list[float] | None:
     total = torch.zeros(SKETCH, dtype=torch.float64, device="cpu")
     for number, p in enumerate(parameters):
         if p.grad is not None:
-            stride = p.numel() // SAMPLED_VALUES | 1
-            values = p.grad.detach().to_dense().flatten()[::stride].cpu().double() * stride**0.5
+            values = sample_gradient(p, SAMPLED_VALUES)
             codes = torch.randint(
                 2 * SKETCH, values.shape, generator=torch.Generator().manual_seed(number), device="cpu"
             )
@@ -54,7 +54,7 @@ class Comparison:
         self._patches.enter_context(without_dropout(module))
         self._frozen: list[Any] = []  # the layers of BatchNorm that are running, and would be training
         for layer in module.modules():
-            if isinstance(layer, torch.nn.modules.batchnorm._BatchNorm):
+            if is_batch_norm(layer):
                 self._patches.enter_context(layer.register_forward_pre_hook(self._freeze))
                 self._patches.enter_context(layer.register_forward_hook(self._thaw))
             if isinstance(layer, (torch.nn.Linear, torch.nn.modules.conv._ConvNd)):
@@ -83,6 +83,24 @@ class Comparison:
 def _note_precision(_layer: Any, _inputs: Any, output: Any) -> None:
     if output.is_cuda or output.dtype in (torch.float16, torch.bfloat16):  # CUDA's convolutions use TF32
         verification.note("half")
+
+
+class Noise:
+    """Notes whether the model's passes draw random numbers in a compared step."""
+
+    def __init__(self, generators: Generators) -> None:
+        self._generators = generators
+        self._before: int | None = None
+
+    def begin(self) -> None:
+        """Call this before a pass, once the generators have their seeds."""
+        self._before = self._generators.checksum() if verification.compares() else None
+
+    def end(self) -> None:
+        """Call this after it."""
+        before, self._before = self._before, None
+        if before is not None and before != self._generators.checksum():
+            verification.note("noise")
 
 
 class Unshared(Channel):

@@ -7,12 +7,12 @@ need no group.
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
 
 import torch
 
+from .._devices.host import fetch
 from .channel import Channel
 
 distributed: Any = torch.distributed
@@ -51,15 +51,27 @@ def interleave(items: list[T]) -> list[T]:
     return [item for item in chain.from_iterable(zip_longest(*gather(items))) if item is not None]
 
 
-def add_gradients(tensors: list[Any], factor: float) -> None:
-    """Replace each gradient by a multiple of its sum over the ranks. It stays None if no rank has one."""
-    used = gather([tensor.grad is not None for tensor in tensors])
-    for tensor, *flags in zip(tensors, *used) if count() > 1 else ():
-        if any(flags):
+def average_gradients(tensors: list[Any]) -> None:
+    """Replace each gradient by its mean over the ranks. It stays None if no rank has one."""
+    if count() == 1:
+        return
+    checks = gather(_checksums(tensors))
+    if all(each == checks[0] for each in checks):  # DistributedDataParallel has done it
+        return
+    for tensor, *of_ranks in zip(tensors, *checks):
+        if any(of_ranks):
             own = tensor.new_zeros(tensor.shape) if tensor.grad is None else tensor.grad
-            total = own.to_dense().contiguous().mul_(factor)
+            total = own.to_dense().contiguous().div_(count())
             _through_device(total, distributed.all_reduce)
             tensor.grad = total.to_sparse(1) if own.is_sparse else own.copy_(total)
+
+
+def _checksums(tensors: list[Any]) -> list[Any]:
+    """Return the sum and the length of each gradient, or None."""
+    gradients = [tensor.grad for tensor in tensors]
+    values = (each.coalesce().values() if each.is_sparse else each for each in gradients if each is not None)
+    pairs = iter(fetch([torch.stack([v.sum(), v.norm()]) for v in map(torch.Tensor.float, values)]))
+    return [None if each is None else next(pairs).tolist() for each in gradients]
 
 
 def _through_device(tensor: Any, collective: Callable[[Any], Any]) -> None:
@@ -76,24 +88,6 @@ def _device() -> Any:
     """Return the type of this rank's accelerator. Before version 2.6, PyTorch does not name it."""
     accelerator = getattr(torch, "accelerator", None)
     return accelerator.current_accelerator() if accelerator else "cuda"
-
-
-def is_sharded(tensor: Any) -> bool:
-    """Report whether the ranks hold different parts of a tensor, as under FSDP2."""
-    return hasattr(tensor, "device_mesh")
-
-
-def whole(tensor: Any) -> Any:
-    """Return all elements of a tensor."""
-    return tensor.detach().to(tensor.device_mesh.device_type).full_tensor() if is_sharded(tensor) else tensor
-
-
-def sharded_like(model: Any, tensor: Any) -> Any:
-    """Undo whole, for a tensor that has the shape of a model's."""
-    if not is_sharded(model):
-        return tensor
-    mesh, api = model.device_mesh, import_module("torch.distributed.tensor")
-    return api.distribute_tensor(tensor.to(mesh.device_type), mesh, model.placements).to(model.device)
 
 
 class Relay(Channel):

@@ -13,8 +13,9 @@ import torch
 from .._checks.watch import sampled
 from .._clock.rates import follows_loss
 from .._devices.settings import assign, is_tensor
+from .._devices.shards import gathered, sharded_like
 from ..mesh import Mesh
-from . import codes, ranks
+from . import codes
 
 PROBED_TENSORS = 8
 PROBED_VALUES = 8  # of each
@@ -78,7 +79,7 @@ class Replica:
     def probe(self) -> dict[str, Any]:
         """Return a sample of the parameters, and the distance from another peer's that rounding explains."""
         probed = self.parameters[:: len(self.parameters) // PROBED_TENSORS | 1][:PROBED_TENSORS]
-        samples = [sampled(ranks.whole(p)) for p in probed]
+        samples = [sampled(gathered(p)) for p in probed]
         values = _on_host([s[:: len(s) // PROBED_VALUES + 1] for s in samples])
         tolerance = max(MIN_TOLERANCE, *(torch.finfo(p.dtype).eps / 2 for p in probed))
         return {"weights": values.nan_to_num(0, 0, 0).tolist(), "tolerance": tolerance}
@@ -90,7 +91,7 @@ class Replica:
 
     def checksum(self) -> int:
         """Return a checksum of some values of every parameter, and of the optimizers' tensors."""
-        samples = [sampled(ranks.whole(t)).clone() for t in self.parameters + self._moments()]
+        samples = [sampled(gathered(t)).clone() for t in self.parameters + self._moments()]
         return zlib.crc32(_on_host(samples).numpy().tobytes())
 
     def state(self) -> dict[str, Any]:
@@ -112,7 +113,7 @@ class Replica:
         for optimizer, (_, saved) in zip(optimizers, state["optimizers"]):
             self._load_optimizer(optimizer, deepcopy(saved))
         for own, theirs in zip(tensors, state["tensors"]):
-            own.copy_(ranks.sharded_like(own, theirs))
+            own.copy_(sharded_like(own, theirs))
         for name, part in self._followers().items():
             if name in state["parts"]:
                 part.load_state_dict(deepcopy(state["parts"][name]))
@@ -137,7 +138,16 @@ class Replica:
         return optimizer.state_dict()
 
     def _load_optimizer(self, optimizer: Any, saved: Any) -> None:
-        _load_optimizer(optimizer, saved)
+        """Load a state. The groups are a part of it, because Prodigy and Schedule-Free keep their sums there."""
+        for own, theirs in zip(optimizer.state_dict()["param_groups"], saved["param_groups"]):
+            kept = OF_THE_DEVICE + SCHEDULED if "initial_lr" in own else OF_THE_DEVICE
+            theirs.update({key: own[key] for key in kept if key in own})
+        before = list(optimizer.param_groups)
+        optimizer.load_state_dict(saved)
+        for old, group in zip(before, optimizer.param_groups):
+            for key in [key for key in old if is_tensor(old[key]) and key in group]:  # it must stay on its device
+                loaded, group[key] = group[key], old[key]
+                assign(group, key, loaded)
 
     def _optimizers(self) -> list[Any]:
         """Return the optimizers, each once, and in the same order at all peers."""
@@ -172,16 +182,3 @@ def parameters_of(optimizer: Any) -> list[Any]:
 
 def _on_host(samples: list[Any]) -> Any:
     return torch.cat([s.to(samples[0].device, torch.float32) for s in samples]).cpu()
-
-
-def _load_optimizer(optimizer: Any, saved: dict[str, Any]) -> None:
-    """Load a state. The groups are a part of it, because Prodigy and Schedule-Free keep their sums there."""
-    for own, theirs in zip(optimizer.state_dict()["param_groups"], saved["param_groups"]):
-        kept = OF_THE_DEVICE + SCHEDULED if "initial_lr" in own else OF_THE_DEVICE
-        theirs.update({key: own[key] for key in kept if key in own})
-    before = list(optimizer.param_groups)
-    optimizer.load_state_dict(saved)
-    for old, group in zip(before, optimizer.param_groups):
-        for key in [key for key in old if is_tensor(old[key]) and key in group]:  # it must stay on its device
-            loaded, group[key] = group[key], old[key]
-            assign(group, key, loaded)

@@ -8,6 +8,7 @@ import torch
 
 from .._agent import zero
 from .._agent.archive import map_leaves
+from .._devices.shards import gathered, is_sharded, sharded_like
 from . import ranks
 from .replica import Replica, parameters_of
 
@@ -16,19 +17,22 @@ class ShardedReplica(Replica):
     """FSDP2. Its state has whole tensors, so any peer can take it."""
 
     def state(self) -> dict[str, Any]:
-        return dict(map_leaves(ranks.whole, super().state()))
+        return dict(map_leaves(gathered, super().state()))
 
     def _load_optimizer(self, optimizer: Any, saved: dict[str, Any]) -> None:
         for number, p in enumerate(parameters_of(optimizer)):
             state = saved["state"].get(number, {})
             for name in sorted(state):
                 if p.dim() and getattr(state[name], "shape", None) == p.shape:
-                    state[name] = ranks.sharded_like(p, state[name])
+                    state[name] = sharded_like(p, state[name])
         super()._load_optimizer(optimizer, saved)
 
 
 class MasterReplica(Replica):
     """DeepSpeed with master weights. Its state has the flat vectors of all ranks, so that any number can take it."""
+
+    def has_scaler(self) -> bool:
+        return any(getattr(each, "dynamic_loss_scale", False) for each in self._unwrapped())
 
     def _trained(self) -> list[Any]:
         return []  # the optimizers have the masters
@@ -77,4 +81,4 @@ def kind_for(parameters: list[Any], optimizers: list[Any]) -> type[Replica]:
     """Return the class for the replica of a model."""
     if any(zero.is_deepspeed(zero.unwrapped(each)) for each in optimizers):
         return MasterReplica
-    return ShardedReplica if any(map(ranks.is_sharded, parameters)) else Replica
+    return ShardedReplica if any(map(is_sharded, parameters)) else Replica

@@ -14,6 +14,7 @@ from ..mesh import Mesh
 from . import codes, portable, ranks, sharded
 from .channel import Channel
 from .comparison import Comparison, Unshared
+from .holders import Holders, holders_of, is_only_fsdp
 from .order import Order
 from .replica import Replica
 from .step import Batch, SharedStep, Step
@@ -23,6 +24,7 @@ from .vector import Vector
 log = logging.getLogger("starling")
 
 SEVERAL_GRADIENTS = "it needs a further gradient after it has changed its parameters in a step"
+NEEDS_ENGINE = "with DeepSpeed, that needs the Hugging Face Trainer, or --loss for starling run"
 PART = "shared steps"  # of the mesh's state
 
 
@@ -50,43 +52,59 @@ class Sharing:
         self.offers = mesh.session.clock.reading.sharing
         self.sizes: Callable[[Batch], Any] = lambda _: None  # reads a batch early, and returns the tokens of its rows
         self.describe: Callable[[Batch], tuple[int, list[float]]] = self._describe  # a pass, and its samples
-        self._holders: list[Any] | None = None  # see open
+        self._holders: list[Any] = []  # see open
+        self.averaged: Holders | None = None  # None if the loop divides its tasks among its ranks
         self._comparison: Comparison | None = None
         self._has_exchanged = False  # the state, in the current step
         self._upload: Upload | None = None
         self._continues = False  # the replica is as the agent's last instruction has left it
         self._copy: dict[str, Any] | None = None  # an instruction to load a state, until the loop has reached its step
 
-    def open(self, holders: list[Any] | None = None) -> None:
-        """Prepare to share the loop's batches, unless it has declined.
+    def open(self, holders: list[Any] | None = None, engine: Any = None) -> None:
+        """Prepare to share the loop's batches, unless it has declined. engine is that of DeepSpeed, if the loop has it.
 
         A loop that divides its tasks among its ranks passes tensors in which all ranks then have the tasks' gradients.
         Otherwise each rank trains every piece, with samples of its own, and the gradients are averaged.
         """
         mesh = self._mesh
-        self._holders = holders
         if not self.offers:
             return
         if not mesh.session.clock.reading.sums:
             self.decline("its agent does not sum gradients, so upgrade starling")
-        elif holders is None and not self._is_replicated():
-            self.decline("it uses DeepSpeed or divides its model, which needs the Hugging Face Trainer to share")
+        elif holders is None and (why := self._obstacle_of_layout(engine)):
+            self.decline(why)
         elif self.replica.keeps_layers:
             self.decline("it trains parameters that stay at this peer")
         elif mesh.ranks > 1 and self.order.ranks_read_alike():
             self.decline("its processes read the same samples")
         elif earlier := mesh.session.named_parts().get(PART):
             self.replica.counts.load_state_dict(earlier.state_dict())
-        if self.offers and hasattr(mesh.state, "add"):
-            mesh.state.add(**{PART: self.replica.counts})
-        if self.offers and mesh.ranks > 1:
-            self.order.align_ranks()
-        if self.offers and verification.compares() and isinstance(watch := mesh.session.watch, ModuleWatch):
-            self._comparison = Comparison(watch.module, self.replica.tensors)
+        if self.offers:
+            self._prepare(holders, engine)
 
-    def _is_replicated(self) -> bool:
-        kind = sharded.kind_for(self._mesh.session.watch.parts(), self._optimizers())
-        return kind is Replica and not hasattr(self._mesh.model, "division")  # only a Combined model has one
+    def _obstacle_of_layout(self, engine: Any) -> str:
+        watch: Any = self._mesh.session.watch
+        kind = sharded.kind_for(watch.parts(), self._optimizers())
+        if kind is sharded.MasterReplica and engine is None:
+            return NEEDS_ENGINE
+        is_divided = kind is sharded.ShardedReplica or hasattr(self._mesh.model, "division")  # as a Combined model is
+        if is_divided and not is_only_fsdp(watch.module):
+            return "its processes divide the layers, and not the batch"
+        return ""
+
+    def _prepare(self, holders: list[Any] | None, engine: Any) -> None:
+        mesh, watch = self._mesh, self._mesh.session.watch
+        module = watch.module if isinstance(watch, ModuleWatch) else None
+        if holders is None:
+            self.averaged = holders_of(self.replica.parameters, module, engine)
+            holders = self.averaged.tensors
+        self._holders = holders
+        if hasattr(mesh.state, "add"):
+            mesh.state.add(**{PART: self.replica.counts})
+        if mesh.ranks > 1:
+            self.order.align_ranks()
+        if verification.compares() and module is not None:
+            self._comparison = Comparison(module, self.replica.tensors)
 
     @cached_property
     def replica(self) -> Replica:
@@ -138,7 +156,7 @@ class Sharing:
 
     def _offer(self, batch: Batch) -> Step:
         if self._upload is None or self._upload.vector.parts != batch.layout.parts:
-            vector = Vector(self._holders or self.replica.parameters, self.replica.buffers(), batch.layout.parts)
+            vector = Vector(self._holders, self.replica.buffers(), batch.layout.parts)
             self._upload = Upload(vector, self._channel, may_overlap=self._mesh.ranks == 1)
         answer = self._copy or self._ask(batch, self._upload.vector, self._continues)
         if answer["action"] == "describe":
@@ -152,8 +170,7 @@ class Sharing:
             channel, answer = Unshared(), Unshared.task(batch.layout.parts)
         elif not self._continues:
             return Step(batch, common=answer["action"] == "alone")
-        step = SharedStep(batch, self._session, channel, self.replica, self._upload)
-        step.averages_ranks = self._holders is None and self._mesh.ranks > 1
+        step = SharedStep(batch, self._session, channel, self.replica, self._upload, self.averaged)
         step.begin(answer, self._seed(batch))
         return step
 

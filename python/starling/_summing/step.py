@@ -11,11 +11,13 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._checks.watch import local
 from .._clock import slowdown
 from .._session import verification
 from .._session.session import Session
 from . import comparison, ranks
 from .channel import Channel
+from .holders import Holders
 from .replica import Replica
 from .upload import Upload
 
@@ -132,23 +134,33 @@ class Step:
 class SharedStep(Step):
     """A step whose gradient is a sum over peers."""
 
-    def __init__(self, batch: Batch, session: Session, channel: Channel, replica: Replica, upload: Upload) -> None:
+    def __init__(
+        self,
+        batch: Batch,
+        session: Session,
+        channel: Channel,
+        replica: Replica,
+        upload: Upload,
+        averaged: Holders | None,
+    ) -> None:
+        """With averaged, each rank of a group trains every piece, with samples of its own."""
         super().__init__(batch, common=True)
         self._session = session
         self._channel = channel
         self._replica = replica
         self._upload = upload
         self._vector = upload.vector
-        self._earlier = [p.grad for p in self._vector.parameters]  # they count once, with the batch's first part
+        self._averaged = averaged
+        self._parameters = averaged.parameters if averaged else self._vector.parameters  # that a task differentiates
+        self._earlier = [p.grad for p in self._parameters]  # they count once, with the batch's first part
         self._buffers = [b.clone() for b in replica.buffers()]
         self._began: float | None = None
         self._work = 0.0
         self._share: float | None = None
-        self._drawn = 0  # a checksum of the generators before the current piece, if a verification needs one
+        self._noise = comparison.Noise(session.generators)
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
         self._frozen_pairs: list[tuple[Any, Any]] = []  # such samples before and after each piece
         self.changes_frozen = False  # a piece has done so, and the other peers will not learn of it
-        self.averages_ranks = False  # each rank of a group trains every piece, with samples of its own
         self.lacks_parts = False  # the sum does not cover the batch
         self.answer: dict[str, Any] = {}  # the agent's last instruction
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
@@ -164,8 +176,10 @@ class SharedStep(Step):
 
     def seed(self, piece: Piece) -> None:
         """Give the generators states that depend only on a piece, and not on the peer that trains it."""
-        rank = self._session.mesh.rank if self.averages_ranks else 0
+        rank = self._session.mesh.rank if self._averaged else 0
+        self._noise.end()
         self._session.generators.seed(f"{self._seed} {self._place(piece) + rank * piece.of}")
+        self._noise.begin()
 
     def begin_work(self, *pieces: Piece) -> None:
         self.seed(pieces[0])
@@ -175,21 +189,22 @@ class SharedStep(Step):
             if not self._left:
                 self._upload.overlap()
         self._frozen = self._replica.sample_frozen(self.batch.number)
-        self._drawn = self._session.generators.checksum() if verification.compares() else 0
+        if self._averaged:
+            self._averaged.begin()
         self._began = self._work_clock()
 
     def resume_work(self) -> None:
+        self._noise.begin()
         self._began = self._work_clock()
 
     def end_work(self) -> None:
         if self._began is None:
             return
         if not self._left:  # waits for the device, as the copy of the gradients would
-            self._vector.parameters[-1].detach().flatten()[:1].cpu()
+            local(self._replica.parameters[0]).flatten()[:1].cpu()
         self._work += self._work_clock() - self._began
         self._began = None
-        if self._drawn and self._drawn != self._session.generators.checksum():
-            verification.note("noise")
+        self._noise.end()
         self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
 
     @contextmanager
@@ -258,7 +273,7 @@ class SharedStep(Step):
         self._work = 0.0
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
-        for p, earlier in zip(self._vector.parameters, self._earlier):
+        for p, earlier in zip(self._parameters, self._earlier):
             p.grad = earlier.clone() if is_first and earlier is not None else None
 
     def _trained(self) -> float:
@@ -269,10 +284,10 @@ class SharedStep(Step):
 
     def _send(self, repeats: bool) -> dict[str, Any]:
         vector, sections = self._vector, self._vector.sections
+        if self._averaged:
+            self._average_ranks(self._averaged)
         for p in () if self._parts else vector.parameters:
             p.grad = None
-        if self.averages_ranks:
-            self._average_ranks()
         vector.begin_figures()
         vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
         self.changes_frozen = not all(torch.equal(*pair) for pair in self._frozen_pairs)
@@ -292,9 +307,8 @@ class SharedStep(Step):
         with self._session.slowdown.waiting(), verification.exchanging():
             return self._channel.ask("submit", rest, vector.memory, **fields)
 
-    def _average_ranks(self) -> None:
-        """DistributedDataParallel may not have done that, because it waits for the last micro-batch of a step."""
-        ranks.add_gradients(self._vector.parameters, 1 / ranks.count())
+    def _average_ranks(self, holders: Holders) -> None:
+        holders.collect()
         losses = ranks.gather([float(loss) for _, loss in self._losses])
         self._losses = [(place, fmean(each)) for (place, _), *each in zip(self._losses, *losses)]
 
@@ -324,6 +338,8 @@ class SharedStep(Step):
         if all(p.grad is None for p in vector.parameters) and self._replica.has_scaler():  # it insists on a gradient
             for p in vector.parameters:
                 p.grad = torch.zeros_like(p) if p.requires_grad else None
+        if self._averaged:
+            self._averaged.deliver()
 
     def _rescale(self, factor: float) -> None:
         self.losses = [loss * factor for loss in self.losses]

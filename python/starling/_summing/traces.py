@@ -106,3 +106,15 @@ def _restore_items(container: Any, saved: Any) -> None:
     elif list(map(id, container)) != list(map(id, saved)):
         container.clear()
         (container.update if isinstance(container, set) else container.extend)(saved)
+
+
+def is_batch_norm(layer: Any) -> bool:
+    """Report whether a layer normalises over the rows of a batch when it trains."""
+    return isinstance(layer, torch.nn.modules.batchnorm._BatchNorm)
+
+
+def sample_gradient(parameter: Any, count: int) -> Any:
+    """Return about count values of a gradient, in float64 on the host. They have about its length."""
+    stride = parameter.numel() // count | 1
+    gradient = torch.zeros_like(parameter) if parameter.grad is None else parameter.grad.detach().to_dense()
+    return gradient.flatten()[::stride].cpu().double() * stride**0.5

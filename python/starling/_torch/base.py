@@ -11,6 +11,7 @@ from typing import Any
 import torch
 
 from .._agent.spans import views
+from .._devices.shards import gathered, is_sharded
 
 CHUNK = 1 << 18  # elements that are converted at a time
 STRIDE = 17  # between the elements in the hash of the float16 copy
@@ -23,9 +24,8 @@ Chunks = Callable[[Any], Iterator[torch.Tensor]]
 
 def chunks(t: Any) -> Iterator[torch.Tensor]:
     """Yield the elements of t in row-major order. Of a quantised tensor, yield the packed values and the scales."""
-    if hasattr(t, "device_mesh"):
-        offloaded = t.device.type != t.device_mesh.device_type  # NCCL cannot gather shards on the host
-        yield from chunks((t.to(t.device_mesh.device_type) if offloaded else t).full_tensor())
+    if is_sharded(t):
+        yield from chunks(gathered(t))
     elif hasattr(t, "__tensor_flatten__"):  # torchao, quanto
         for name in t.__tensor_flatten__()[0]:
             yield from chunks(getattr(t, name))

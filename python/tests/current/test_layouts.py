@@ -84,13 +84,31 @@ def test_the_last_pieces_of_a_task_occupy_all_ranks(sizes, ranks, calls):
 
 @pytest.mark.slow
 @pytest.mark.long
-@pytest.mark.parametrize("framework", ["lightning", "accelerate"])
-def test_other_loops_share_their_batches_between_equal_groups(tmp_path, framework):
-    assert "method     exact" in launch(tmp_path, f"replicas.py {framework}", SHARED)
-    expected = alone(tmp_path, f"replicas.py {framework}")
+@pytest.mark.parametrize(
+    ("words", "flag"),
+    [
+        *((words, "") for words in ("lightning", "lightning fsdp", "accelerate", "accelerate fsdp")),
+        *((words, "--loss=mean") for words in ("fsdp", "deepspeed", "deepspeed zero0", "accelerate deepspeed")),
+        ("deepspeed zero1 bfloat16", "--loss=mean"),
+    ],
+)
+def test_other_loops_share_their_batches_between_equal_groups(tmp_path, words, flag):
+    output = launch(tmp_path, f"replicas.py {words}", f"{SHARED} {flag}")
+    expected = alone(tmp_path, f"replicas.py {words}")
+    assert "method     exact" in output and "the same on all peers" in output, output
     for peer in results(tmp_path):
-        assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
+        assert peer["weights"] == pytest.approx(expected["weights"], abs=0.02 if "bfloat16" in words else 1e-5)
         assert len(peer["trained"]) < 0.8 * len(expected["trained"])
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize("words", ["lightning peer-2=1", "accelerate peer-2=4"])
+def test_other_loops_end_with_one_model_on_unequal_groups(tmp_path, words):
+    output = launch(tmp_path, f"replicas.py {words}")
+    first, second = results(tmp_path)
+    assert "add --peers gpus" in output and "W130" not in output, output
+    assert first["weights"] == second["weights"]
 
 
 @pytest.mark.parametrize("start", [0, 4])

@@ -65,7 +65,7 @@ class TrainerBatches:
         self._sharing = Sharing(mesh, loader, lambda: [trainer.optimizer])
         replica = self._sharing.replica
         layout = layouts.layout_of(trainer, replica.parameters)
-        holders = layout.holders if layout else replica.parameters
+        holders = layout.holders.tensors if layout else replica.parameters
         self._sharing.open(holders)
         self._rows = Rows(trainer, overrides, share_rows, holders)
         self._logs = replica.parts["logs"] = Logs(trainer, overrides)

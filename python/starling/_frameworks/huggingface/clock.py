@@ -54,7 +54,7 @@ class TrainerClock:
         self._held = 0  # steps by which global_step has stopped short of the run, for a checkpoint
         self._shared = False  # the run has had other peers
         clock.begin(state.max_steps, state.global_step)
-        clock.learn_rows(rows_of(given["train_dataloader"]) * args.gradient_accumulation_steps)
+        clock.learn_rows(rows_of(given["train_dataloader"]) * args.gradient_accumulation_steps * session.mesh.ranks)
         self.skipped_at_start = max(0, clock.step - state.global_step)
         self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
         if self._shifted:

@@ -57,7 +57,7 @@ class Group:
             with self._layout.calling(float(ranks.own() < len(together)), is_last=together[-1] is calls[-1]):
                 losses.append(self._rows.train(train, own))
             self._logs.take_metrics(together, sum(map(self._rows.share_of_labels, together)))
-        self._layout.collect()
+        self._layout.holders.collect()
         for piece, loss in zip(calls, ranks.interleave([loss.cpu() for loss in losses])):
             step.record(piece, loss)
 
@@ -65,5 +65,5 @@ class Group:
         """Run one pass of a trial, in which all ranks have the same inputs."""
         with self._layout.calling(1 / ranks.count(), is_last=True):
             loss = train(inputs)
-        self._layout.collect()
+        self._layout.holders.collect()
         return loss

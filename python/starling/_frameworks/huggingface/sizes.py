@@ -30,7 +30,7 @@ def divides_batch(trainer: Any) -> bool:
     return bool(getattr(getattr(trainer.accelerator, "parallelism_config", None), "non_data_parallel_size", 1) == 1)
 
 
-def rows_of(trainer: Any) -> int:
+def step_rows(trainer: Any) -> int:
     """Return the rows of a step on all devices of this peer."""
     return int(trainer._train_batch_size * trainer.args.gradient_accumulation_steps * ranks.count())
 
@@ -81,12 +81,12 @@ def _configure_deepspeed(trainer: Any) -> None:
     args, config = trainer.args, trainer.accelerator.state.deepspeed_plugin.deepspeed_config
     config["train_micro_batch_size_per_gpu"] = args.per_device_train_batch_size
     config["gradient_accumulation_steps"] = args.gradient_accumulation_steps
-    config["train_batch_size"] = rows_of(trainer)
+    config["train_batch_size"] = step_rows(trainer)
 
 
 def _take_batch_of_speaker(trainer: Any, key: str) -> bool:
     """Report whether that has changed the batch."""
-    own, devices = rows_of(trainer), ranks.count() * max(trainer.args.n_gpu, 1)
+    own, devices = step_rows(trainer), ranks.count() * max(trainer.args.n_gpu, 1)
     note: Any = ranks.from_first(partial(board.agree, key, [devices, own]))
     is_valid = isinstance(note, list) and len(note) == 2 and all(type(n) is int and 0 < n < MAX_ROWS for n in note)
     Agreement.is_alike = not is_valid or note[0] == devices
@@ -105,10 +105,10 @@ def _take_batch_of_speaker(trainer: Any, key: str) -> bool:
 
 def keeping_rows(trainer: Any) -> Callable[..., Any]:
     """Return a wrapper of get_train_dataloader. When auto_find_batch_size shrinks a micro-batch, a step gets more."""
-    rows = rows_of(trainer)
+    rows = step_rows(trainer)
 
     def create(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
-        if rows_of(trainer) != rows:
+        if step_rows(trainer) != rows:
             _restore_seeds()
             _divide(trainer, rows)
         return original(*args, **options)

@@ -10,7 +10,7 @@ import torch
 
 from ..._hooks.trainer import overriding
 from ..._loops.sharing import fresh
-from ..._summing.traces import Snapshot, without_dropout
+from ..._summing.traces import Snapshot, is_batch_norm, sample_gradient, without_dropout
 from .micro_batch import MicroBatch, Weighting
 
 # The distance that rounding explains, as a share of the gradient's length. Kernels round differently for other shapes.
@@ -82,7 +82,7 @@ class Trial:
                 p.grad = None
             with without_dropout(trainer.model), overriding(trainer, "log", lambda *_, **__: None):
                 self._train(inputs, share)
-            return torch.cat([_sample(p).cpu().double() for p in self._parameters])
+            return torch.cat([sample_gradient(p, SAMPLED_VALUES) for p in self._parameters])
         finally:
             snapshot.restore()
             for p, gradient in zip(self._parameters, earlier):
@@ -101,14 +101,7 @@ class Trial:
         fields = output if isinstance(output, Mapping) else {}
         if getattr(output, "dtype", None) in (torch.float16, torch.bfloat16):
             self._tolerance = HALF_TOLERANCE
-        if isinstance(layer, torch.nn.modules.batchnorm._BatchNorm) and layer.training:
+        if is_batch_norm(layer) and layer.training:
             self._obstacle = "its model normalises over the rows of a micro-batch"
         if any(str(name).endswith(("aux_loss", "router_logits")) and fields[name] is not None for name in fields):
             self._obstacle = "its loss balances experts over the rows of a micro-batch"
-
-
-def _sample(p: Any) -> Any:
-    """Return some values of a gradient, with about its length."""
-    stride = p.numel() // SAMPLED_VALUES | 1
-    gradient = torch.zeros_like(p) if p.grad is None else p.grad.detach().to_dense()
-    return gradient.flatten()[::stride].float() * stride**0.5

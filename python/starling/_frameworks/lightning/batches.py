@@ -22,7 +22,7 @@ def obstacle(trainer: Any, loaders: list[Any], mesh: Mesh) -> str:
     if not trainer.lightning_module.automatic_optimization:
         return "it steps its optimizers itself"
     if "deepspeed" in type(trainer.strategy).__name__.lower():
-        return "it uses DeepSpeed, which needs the Hugging Face Trainer to share"
+        return "it uses DeepSpeed; use DDP or FSDP2 instead"
     if len(loaders) > 1 or trainer.reload_dataloaders_every_n_epochs:
         return "it reads several loaders"
     if hasattr(loaders[0], "state_dict"):
