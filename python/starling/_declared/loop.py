@@ -11,7 +11,8 @@ from typing import Any
 
 import torch
 
-from .._auto.command import may_attach, refuse
+from .._auto import command
+from .._auto.command import refuse
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around
 from .._session import verification
@@ -39,8 +40,9 @@ def scaler_class() -> Any:
 class Loop:
     """The training loop of one process."""
 
-    def __init__(self, is_sum: bool) -> None:
+    def __init__(self, is_sum: bool, may_attach: Callable[[], bool] = command.may_attach) -> None:
         self._is_sum = is_sum
+        self._may_attach = may_attach
         self._batches = Batches(self._before_batch)
         self._calls = Calls()
         self._doubts = Doubts()
@@ -63,7 +65,7 @@ class Loop:
         gradients.release()
 
     def _applies(self) -> bool:
-        return not self._is_aside and not fetching.is_worker() and may_attach()
+        return not self._is_aside and not fetching.is_worker() and self._may_attach()
 
     # Loaders.
 

@@ -25,9 +25,10 @@ def train(folder: pathlib.Path, device: torch.device) -> None:
     save(folder, "reference", _weights(_trained(torch.device("cpu"))[0]))
     save(folder, "codes", {str(bits): _coding_error(bits, device) for bits in (16, codes.LEVELS, codes.SQUARES)})
     os.environ["STARLING_SOCKET"] = str(receive(folder, "agent-second")["socket"])
-    Mesh.current = None  # a loop does not attach in a process that has joined by other means
-    Loop(is_sum=False).install()
+    Loop(is_sum=False, may_attach=lambda: True).install()  # although this process has joined other runs by itself
     model, rows = _trained(device)
+    if Mesh.current is None or not Mesh.current.active:
+        raise RuntimeError("the loop has not joined its run")
     save(folder, "trained", _weights(model))
     save(folder, "rows", {"share": np.array(rows / (ROWS * EPOCHS))})
 
