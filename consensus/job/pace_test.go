@@ -160,6 +160,25 @@ func TestADiscrepancyBeginsOnceAndEnds(t *testing.T) {
 	}
 }
 
+func TestAnotherTotalIsADiscrepancyOnceAScriptCouldHaveAdoptedIt(t *testing.T) {
+	j := among(1)
+	hear := func(total uint64, steps int) (changes []protocol.Discrepancy) {
+		for range steps {
+			train(j, following)
+			more, _ := j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Steps: j.steps, Total: total})
+			changes = append(changes, more...)
+		}
+		return changes
+	}
+	train(j, following)
+	if brief := append(hear(2*j.Total(), settling-1), hear(j.Total(), 1)...); brief != nil {
+		t.Errorf("a total that is adopted gives %v", brief)
+	}
+	if begun := hear(2*j.Total(), settling); len(begun) != 1 || begun[0].What != protocol.OtherTotal {
+		t.Errorf("one that stays gives %v", begun)
+	}
+}
+
 func TestStepsSkippedForADeadlineAreNoSpeedup(t *testing.T) {
 	j := New(Config{Gains: true, Founder: true, Deadline: protocol.Time(1000 * stepTime)})
 	j.Tick(1)

@@ -196,7 +196,7 @@ var python = []Entry{
 	{
 		"so its steps count by their samples",
 		"This host has a smaller batch than another, so several of its steps count as one.",
-		"Nothing is needed. Equal batches also let the peers share them.",
+		"To let the peers share batches, make those equal. If the hosts have unequal numbers of GPUs, add --peers gpus.",
 	},
 	{
 		"this loop trains alone on each host",
