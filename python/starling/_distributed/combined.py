@@ -15,8 +15,8 @@ from .._agent import archive
 from .._agent.spans import Span
 from .._agent.stream import CHUNK, Stream
 from .._checks.watch import local
-from .._devices.transfers import batches
 from .._devices.shards import is_sharded
+from .._devices.transfers import batches
 from ..link import Link
 from ..model import DTYPE_NAMES, Model
 from .division import Division, Piece
