@@ -37,6 +37,7 @@ from ._torch import (
     ranks,
     sketches,
 )
+from ._torch.names import entry
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_keras_state, is_plain, is_statistic
 from ._torch.structure import Structure, attributes
 from .link import Link, Refused
@@ -404,7 +405,7 @@ class Module(Model):
     def _tensor(self, i: int) -> torch.Tensor:
         """Return tensor i. Pruning and parametrisation move a parameter, and leave a computed tensor at its name."""
         owner, key = self._owners[i]
-        now = owner._parameters.get(key, owner._buffers.get(key))
+        now = entry(owner._parameters if key in owner._parameters else owner._buffers, key)
         if now is not None:
             self._last[i] = now
         return self._last[i]

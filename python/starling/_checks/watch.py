@@ -109,7 +109,7 @@ class ModuleWatch(Watch):
         self._routine: set[int] = set()
         self._fresh: dict[int, Any] = {}  # the sample in which moved has just found a change, for was_reset
         mixed = {t.name.rpartition(".")[2] for t in model.tensors if t.policy in ("average", "variance")}
-        self._buffers = [(m._buffers, key) for m in module.modules() for key in m._buffers if key in mixed]
+        self._buffers = [(m._buffers, key) for m in module.modules() for key, _ in m._buffers.items() if key in mixed]
 
     def tensors(self) -> list[Any]:
         return self._trained
@@ -125,7 +125,7 @@ class ModuleWatch(Watch):
         return [p._version for p in self._trained], [sample(p) for p in self._sampled], self._buffer_versions()
 
     def _buffer_versions(self) -> list[tuple[Any, int]]:
-        buffers = (owner.get(key) for owner, key in self._buffers)
+        buffers = (owner[key] for owner, key in self._buffers if key in owner)
         return [(b, b._version) for b in buffers if b is not None and not b.is_inference()]
 
     def _buffers_changed(self) -> bool:

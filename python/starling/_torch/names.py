@@ -13,10 +13,15 @@ from .pretrained import plain_name
 _PARALLEL = nn.parallel.DistributedDataParallel, nn.DataParallel
 
 
+def entry(table: Any, key: str) -> Any:
+    """Return a parameter, buffer or child from a module's table, or None. Those of TorchScript lack the method get."""
+    return table[key] if key in table else None  # noqa: SIM401
+
+
 def unwrapped(module: Any) -> Any:
     """Return the module without wrappers at any depth. A layer that contains one is replaced by a shallow copy."""
     parallel = isinstance(module, _PARALLEL) or type(module).__name__ == "DeepSpeedEngine"
-    inner = module._modules.get("module" if parallel else "_orig_mod")
+    inner = entry(module._modules, "module" if parallel else "_orig_mod")
     if inner is not None:
         return unwrapped(inner)
     children = {key: child if child is None else unwrapped(child) for key, child in module._modules.items()}

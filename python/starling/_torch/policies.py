@@ -14,6 +14,7 @@ import torch
 from torch import nn
 
 from .._checks import unfreezing
+from .names import entry
 
 # A tensor with one of these policies is not declared to the agent.
 BASE = "base"  # compared by its hash
@@ -65,18 +66,18 @@ def is_keras_state(name: str) -> bool:
 
 def is_queue(key: str, owner: nn.Module) -> bool:
     """Recognise a buffer of recent samples, or its position, by its name or by a pointer beside it."""
-    t = owner._buffers.get(key)
+    t = entry(owner._buffers, key)
     if t is None or is_statistic(key):
         return False
     if _QUEUE.search(key) or _POINTER.search(key):
         return True
-    named = any(_QUEUE.search(other) for other in owner._buffers)
-    return t.dim() > 1 and not named and any(_POINTER.search(other) for other in owner._buffers)
+    named = any(_QUEUE.search(other) for other, _ in owner._buffers.items())
+    return t.dim() > 1 and not named and any(_POINTER.search(other) for other, _ in owner._buffers.items())
 
 
 def defies_averaging(key: str, owner: nn.Module) -> bool:
     """Recognise queues, flags, the observers of quantisation and the singular vectors of spectral_norm."""
-    t, classes = owner._buffers.get(key), {c.__name__ for c in type(owner).__mro__}
+    t, classes = entry(owner._buffers, key), {c.__name__ for c in type(owner).__mro__}
     if t is None:
         return False
     singular = key[-2:] in ("_u", "_v") and ("_SpectralNorm" in classes or key[:-2] + "_orig" in owner._parameters)
