@@ -70,7 +70,7 @@ def _checksums(tensors: list[Any]) -> list[Any]:
     """Return the sum and the length of each gradient, or None."""
     gradients = [tensor.grad for tensor in tensors]
     values = (each.coalesce().values() if each.is_sparse else each for each in gradients if each is not None)
-    pairs = iter(fetch([torch.stack([v.sum(), v.norm()]) for v in map(torch.Tensor.float, values)]))
+    pairs = iter(fetch([torch.stack([v.sum(), v.norm()]) for v in (each.float() for each in values)]))
     return [None if each is None else next(pairs).tolist() for each in gradients]
 
 
