@@ -239,6 +239,11 @@ var python = []Entry{
 		"Train each model in a command of its own.",
 	},
 	{
+		"the peers' loops have skipped different batches",
+		"A loop under --loss has skipped a batch because of one peer's rows. Each later step has rows of several batches.",
+		"Remove such samples from the data set, or give them no weight in the loss.",
+	},
+	{
 		"lr was edited to", "The restored scheduler overrides a new learning rate.",
 		"To begin anew with that rate, use --fresh.",
 	},

@@ -10,6 +10,7 @@ import starling
 import torch
 from clocked import always, clocked
 from starling._auto import command
+from starling._declared.course import Course
 from starling._declared.loop import Loop, scaler_class
 from starling._declared.models import Calls
 from starling._declared.passes import Pass, portion_of, whole
@@ -48,7 +49,7 @@ def run_script(words):
     return json.loads(pathlib.Path("result.json").read_text())
 
 
-@pytest.mark.parametrize("words", ["", "accumulates", "stream", "two-optimizers alternates"])
+@pytest.mark.parametrize("words", ["", "accumulates", "stream", "two-optimizers alternates", "torchscript batchnorm"])
 def test_a_peer_that_gets_all_rows_has_the_lone_result(install, tmp_path, monkeypatch, words):
     expected = run_script(words)
     install()
@@ -73,6 +74,7 @@ def test_a_peer_trains_its_rows_and_evaluates_all(install, tmp_path, monkeypatch
     [
         ("two-loaders", "reads two loaders"),
         ("no-loader", "without reading one"),
+        ("thread", "another thread reads"),
         ("one-row", "at least 2 rows"),
         ("lbfgs", "several gradients within a step"),
     ],
@@ -81,6 +83,55 @@ def test_an_unfit_loop_stops_in_its_first_steps(install, words, cause):
     install()
     with pytest.raises(SystemExit, match=cause):
         run_script(words)
+
+
+def test_a_loop_that_skips_divided_batches_stops(install, tmp_path, monkeypatch):
+    install()
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 8))) as run, pytest.raises(SystemExit, match="only full"):
+        run_script("skips-short")
+    assert not run.steps
+
+
+def test_a_loop_may_skip_batches_whatever_their_size(install, tmp_path, monkeypatch):
+    expected = run_script("limits")["trained"]
+    install()
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 8))):
+        trained = run_script("limits")["trained"]
+    assert trained == [row for i, row in enumerate(expected) if i % 48 < 16 or i % 16 < 8]
+
+
+def test_the_batch_before_a_break_is_not_taken_for_the_next_one(install, tmp_path, monkeypatch):
+    expected = run_script("breaks")["trained"]
+    install()
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 8))):
+        trained = run_script("breaks")["trained"]
+    assert trained == [row for i, row in enumerate(expected) if i < 16 or i % 16 < 8]
+
+
+def test_a_loop_may_read_all_batches_of_a_step_at_once(install, tmp_path, monkeypatch):
+    install()
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    sizes = []
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))):
+        for batches in zip(*[iter(DataLoader(torch.ones(96, 1), 4))] * 8):
+            for batch in batches:
+                model(batch).mean().backward()
+                sizes.append(len(batch))
+            optimizer.step()
+    assert sizes == [4] * 8 + [2] * 16
+
+
+def test_a_peer_takes_the_exact_rate_of_the_first_and_notices_another_batch(caplog):
+    theirs, own = (torch.optim.SGD(nn.Linear(1, 1).parameters(), rate) for rate in (1e-7 / 3, 0.1))
+    figures = torch.tensor(Course(lambda: [theirs]).figures(), dtype=torch.float32).tolist()
+    course = Course(lambda: [own])
+    course.follow(figures)
+    course.follow([0] * len(figures))
+    assert own.param_groups[0]["lr"] == 1e-7 / 3 and not caplog.text
+    course.count_batch()
+    course.follow(figures)
+    assert "skipped different batches" in caplog.text
 
 
 def test_a_loop_stops_if_a_hook_has_moved(install, monkeypatch):

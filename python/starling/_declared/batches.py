@@ -6,6 +6,7 @@ batch has the rows that were left out, so an evaluation sees all.
 
 from __future__ import annotations
 
+import threading
 import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -14,11 +15,14 @@ from typing import Any
 
 import torch
 
+from .._auto.command import refuse
 from .._hooks.fetching import Draw
 from .._session import verification
 from .._session.generators import global_states
+from . import refusals
 from .order import Order
 from .passes import Pass, Portion, Start, whole
+from .skips import Skips
 from .steps import Steps
 
 
@@ -28,9 +32,11 @@ class Batches:
     def __init__(self, prepare: Callable[[], Steps | None]) -> None:
         """prepare is called before each batch that may be for training, and returns the steps once there are any."""
         self.order = Order()
+        self.skips = Skips()
         self.current: Pass | None = None  # of the last backward pass
         self.is_ambiguous = False  # several loaders were being read before that
         self._prepare = prepare
+        self._thread: int | None = None  # that trains; only it may touch the model
         self._ahead: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()  # by loader for training
         self._evaluated: weakref.WeakSet[Any] = weakref.WeakSet()  # those of them that it also reads without training
         self._asked: list[Pass] = []  # for a batch, since the last backward pass
@@ -43,7 +49,8 @@ class Batches:
     def next(self, this: Pass, draw: Callable[[bool], Draw]) -> Any:
         """Return what an iterator yields next."""
         may_train = torch.is_grad_enabled()
-        joined = self._prepare() if may_train else None
+        this.thread = threading.get_ident()
+        joined = self._prepare() if may_train and self._thread in (None, this.thread) else None
         steps = joined if joined and self._is_expected_to_train(this, joined) else None
         if may_train and this not in self._asked:
             self._asked.append(this)
@@ -54,14 +61,15 @@ class Batches:
         portion = whole(drawn.size)
         if steps and drawn.size:
             self.order.note(drawn)
-            portion = steps.portion(drawn.size)
+            own = steps.portion(drawn.size)
+            portion = own if self.skips.admits(own) else portion
         elif may_train and not joined and not this.portions:
             this.start = Start(this.loader, global_states(), drawn.size, drawn.indexes or [])
         this.portions.append(portion)
         this.collate = drawn.collate
         if this.withheld and not steps:
             return drawn.collate([*this.take_withheld(), *drawn.read(portion.rows)])
-        if not this.trains and len(portion.rows) < drawn.size:
+        if not this.trains and portion.is_divided:
             this.withheld.append(partial(drawn.read, [row for row in range(drawn.size) if row not in portion.rows]))
         return drawn.collate(drawn.read(portion.rows))
 
@@ -69,11 +77,15 @@ class Batches:
         """Return the portion to which a backward pass belongs."""
         asked, self._asked = [each for each in self._asked if each.portions], []
         if asked:
-            self.is_ambiguous = sum(not each.has_ended for each in asked) > 1
-            self.current = max(reversed(asked), key=lambda each: (not each.has_ended, each.trains))
+            self.is_ambiguous = sum(each.is_running for each in asked) > 1
+            self.current = max(reversed(asked), key=lambda each: (each.is_running, each.trains))
         if self.current is None:
             return whole(0)
-        return self.current.differentiate(self._ahead.get(self.current.loader))
+        portion = self.current.differentiate(self._ahead.get(self.current.loader))
+        if not self.has_trained:  # a loop may read all batches of a step at once
+            self.skips.allow(1)
+        self.skips.differentiate(portion, self.current.ahead)
+        return portion
 
     @property
     def is_fresh(self) -> bool:
@@ -82,8 +94,12 @@ class Batches:
 
     def confirm(self) -> None:
         """Note that an optimizer has stepped. A backward pass alone may belong to an evaluation, as of robustness."""
-        if self.current is not None and not self.is_ambiguous:
-            self._ahead.setdefault(self.current.loader, self.current.ahead)
+        if self.current is None or self.is_ambiguous:
+            return
+        self._thread = threading.get_ident()
+        if self.current.thread != self._thread:
+            refuse(refusals.THREAD)
+        self._ahead.setdefault(self.current.loader, self.current.ahead)
 
     def _is_expected_to_train(self, this: Pass, steps: Steps) -> bool:
         if this.loader not in self._ahead:
@@ -114,7 +130,11 @@ class Reader:
         self._pass = Pass(loader)
 
     def restart(self) -> None:
+        self.leave()
         self._pass = Pass(self._pass.loader)
+
+    def leave(self) -> None:
+        self._pass.is_left = True
 
     def drawing(self) -> AbstractContextManager[None]:
         return self._batches.order.drawing()

@@ -218,7 +218,10 @@ class Loop:
         """Count the last step. This runs before the mesh closes."""
         gradients.release()
         mesh, error = steps.mesh, getattr(sys, "last_value", None)
-        if error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped:
+        has_ended = error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped
+        if has_ended and self._batches.skips.rejects_all:
+            refusals.refuse_at_exit(refusals.FULL_BATCHES)
+        elif has_ended:
             if ranks.count() == mesh.ranks:  # or else the script has destroyed its process group
                 self._is_summing = True
                 steps.sum(ends_pass=True)  # batches without an optimizer step have still changed the buffers

@@ -32,6 +32,11 @@ class Portion(NamedTuple):
         """The share of the batch's rows."""
         return len(self.rows) / self.of if self.of else 1.0
 
+    @property
+    def is_divided(self) -> bool:
+        """Whether it lacks rows of its batch."""
+        return len(self.rows) < self.of
+
 
 @lru_cache(CACHED)
 def whole(size: int) -> Portion:
@@ -63,7 +68,9 @@ class Pass:
         self.collate: Callable[[Any], Any] = list  # of its loader
         self.ahead = 0  # the batches that a wrapper reads before the one that it yields, once it trains
         self.portions: list[Portion] = []  # of all its batches so far
+        self.thread = 0  # that has asked for its latest batch
         self.has_ended = False
+        self.is_left = False  # it can yield no further batch, as after a break
         self.trains = False  # the script has differentiated one of its batches
         self.withheld: list[Any] = []  # functions that return the other peers' samples, until it trains
         self._cursor = -1  # the batch of the last backward pass
@@ -73,6 +80,11 @@ class Pass:
     def asked(self) -> int:
         """How often the script has asked for a batch."""
         return len(self.portions) + self.has_ended
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the script is still at its latest batch. A pass for only one batch is left before that is trained."""
+        return not self.has_ended and not (self.is_left and self.trains)
 
     @property
     def replays(self) -> bool:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections import Counter
 
 from .._auto.command import refuse
@@ -16,6 +18,11 @@ NO_LOADER = (
 NO_SAMPLES = "this loader does not collate samples, so --loss cannot divide its batches: give it a batch_size"
 FEW_ROWS = "--loss needs batches of at least {} rows for this model, and they have {}: raise that, or leave --loss out"
 TWO_LOADERS = "each step of this loop reads two loaders, and --loss can divide only one: let one data set return both"
+FULL_BATCHES = (
+    "this loop trains only full batches, and under --loss each has only this peer's rows: let it "
+    "accept any number of rows, and give its loader drop_last=True if it must not train a short last batch"
+)
+THREAD = "another thread reads this loop's batches ahead, so --loss cannot tell their steps: use num_workers instead"
 KEPT_BATCHES = (
     "this loop keeps its batches, as itertools.cycle does, so a lost peer's rows would never be trained again: "
     "read the loader anew in each epoch"
@@ -39,6 +46,16 @@ NO_JOINING = (
     "a loop under --loss cannot skip to step {}, so it can neither join this run nor resume it: other peers train on "
     "without this one; to begin anew, add --fresh, with the script's own option to resume if it has one"
 )
+
+
+def refuse_at_exit(why: str) -> None:
+    """Fail a script that has ended. Python ignores the exceptions of its exit handlers."""
+    try:
+        refuse(why)
+    except SystemExit as refusal:
+        sys.stdout.flush()
+        print(refusal, file=sys.stderr, flush=True)
+        os._exit(1)
 
 
 class Doubts:

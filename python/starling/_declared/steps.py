@@ -11,6 +11,7 @@ from .._loops.gain import GradientScale
 from .._summing.sharing import Sharing
 from .._summing.step import Batch, Layout, Piece, SharedStep, Step
 from ..mesh import Mesh
+from .course import Course
 from .passes import Portion, portion_of, whole
 
 MAX_PARTS = 4096  # of a step; each needs a value in the vector
@@ -38,6 +39,7 @@ class Steps:
         self._modes = self._current_modes()  # in the last backward pass
         self.reuses_batches = False  # a batch has several sums, as in a GAN
         self._scale = GradientScale()
+        self._course = Course(optimizers)
         self._number = 0
         self._step: Step | None = None
         self._piece = Piece(0, range(0), 1)  # of that step; it has no parts if the step does not need this peer
@@ -75,6 +77,7 @@ class Steps:
     def portion(self, size: int) -> Portion:
         """Return this peer's rows of a batch."""
         self.begin()
+        self._course.count_batch()
         if not isinstance(self._step, SharedStep):
             return whole(size)
         parts = self._piece.parts
@@ -129,9 +132,13 @@ class Steps:
         loss = sum(losses) / len(losses) if losses else None
         if isinstance(step, SharedStep):
             step.deviate(fmean(shares), self._is_timed)
+            if 0 in self._piece.parts:
+                step.tally = self._course.figures
             if loss is not None:
                 step.record(self._piece._replace(parts=self._piece.parts or range(1)), loss)
         step.finish()
+        if isinstance(step, SharedStep):
+            self._course.follow(step.tallies)
         if loss is not None:
             self.mesh.log(loss=sum(step.losses) if isinstance(step, SharedStep) else loss)
         self.lacks_rows = isinstance(step, SharedStep) and step.lacks_parts

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import io
 import pickle
+import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
@@ -45,6 +46,9 @@ class Reader(Protocol):
 
     def restart(self) -> None:
         """Note that the iterator begins a pass."""
+
+    def leave(self) -> None:
+        """Note that the iterator has been deleted."""
 
     def drawing(self) -> AbstractContextManager[None]:
         """Surround code that may draw the order of the samples."""
@@ -102,6 +106,7 @@ class _Tap:
 
     def __init__(self, iterator: Any, reader: Reader) -> None:
         self.reader = reader
+        self._watch = weakref.ref(iterator, lambda _: reader.leave())
         self.indexes: deque[Any] = deque()  # that have been drawn for batches which are yet to come
         self._collate = iterator._collate_fn
         may_train = torch.is_grad_enabled() or iterator._persistent_workers

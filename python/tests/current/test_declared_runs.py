@@ -52,6 +52,18 @@ def test_peers_with_batchnorm_and_dropout_end_with_one_model(tmp_path):
 
 
 @pytest.mark.long
+def test_peers_whose_rates_follow_their_own_losses_share_all_steps(tmp_path):
+    output = launch(tmp_path, "loop.py plateau", flags(""))
+    first, second = results(tmp_path)
+    assert "method     exact" in output and first["weights"] == second["weights"], output
+
+
+@pytest.mark.long
+def test_a_loop_that_has_trained_no_divided_batch_fails(tmp_path):
+    assert "trains only full batches" in launch(tmp_path, "loop.py leaves-at-short", flags(""), code=6)
+
+
+@pytest.mark.long
 def test_the_run_survives_its_first_peer_which_cannot_return(tmp_path):
     output = launch(tmp_path, "loop.py dies", flags("", "--set=worker.restarts=1"))
     result = json.loads((tmp_path / "result.json").read_text())

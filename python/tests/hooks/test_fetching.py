@@ -17,6 +17,9 @@ class OddRows:
     def restart(self):
         self.indexes = []
 
+    def leave(self):
+        self.is_left = True
+
     def drawing(self):
         return nullcontext()
 
@@ -40,6 +43,7 @@ def test_a_reader_chooses_the_rows_of_each_batch(restored, workers, lazily, dtyp
     loader = DataLoader(TensorDataset(torch.arange(7.0).to(dtype)), 4, num_workers=workers)
     assert [(rows.tolist(), rows.dtype) for (rows,) in loader] == [([1, 3], dtype), ([5], dtype)]
     assert reader.indexes == [[0, 1, 2, 3], [4, 5, 6]]
+    assert reader.is_left
 
 
 def test_a_moved_method_leaves_the_loaders_as_they_are(restored, monkeypatch):

@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 if "ranks" in sys.argv and "RANK" not in os.environ:
     launcher = ["-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1", "--nproc-per-node=2"]
@@ -46,6 +47,8 @@ def evaluate(loader):
 
 middle = [nn.BatchNorm1d(16)] * ("batchnorm" in WORDS) + [nn.Dropout(0.2)] * ("dropout" in WORDS)
 model = nn.Sequential(nn.Linear(8, 16), *middle, nn.Tanh(), nn.Linear(16, 2))
+if "torchscript" in WORDS:
+    model = torch.jit.script(model)
 if "ranks" in WORDS:
     torch.distributed.init_process_group("gloo")
     model = nn.parallel.DistributedDataParallel(model)
@@ -58,6 +61,7 @@ loader = DataLoader(Stream() if "stream" in WORDS else DATA, size, collate_fn=co
 groups = [model[0], model[-1]] if "two-optimizers" in WORDS else [model]
 kind = torch.optim.LBFGS if "lbfgs" in WORDS else torch.optim.SGD
 optimizers = [kind(each.parameters(), lr=0.1) for each in groups]
+plateau = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizers[0], factor=0.9, patience=0)
 if "accelerate" in WORDS:
     from accelerate import Accelerator
 
@@ -67,6 +71,16 @@ if "accelerate" in WORDS:
 def batches():
     if "no-loader" in WORDS:
         return [concatenate([DATA[i] for i in range(16)])] * 13
+    if "thread" in WORDS:
+        return ThreadPoolExecutor(1).map(next, [iter(loader)] * 3)
+    if "skips-short" in WORDS:
+        return (batch for batch in loader if len(batch[0]) == size)
+    if "leaves-at-short" in WORDS:
+        return itertools.takewhile(lambda batch: len(batch[0]) == size, loader)
+    if "breaks" in WORDS:
+        return (batch for batch, _ in zip(loader, range(3)))
+    if "limits" in WORDS:
+        return (batch for i, batch in enumerate(loader) if i < 3)
     if "two-loaders" in WORDS:
         return (first for first, _ in zip(loader, DataLoader(DATA, 16)))
     return itertools.islice(endless, 13) if "cycle" in WORDS else loader
@@ -98,7 +112,7 @@ for epoch in range(EPOCHS):
         if "lbfgs" in WORDS:
             optimizers[0].step(lambda x=x, y=y: differentiate(x, y))
         for optimizer in optimizers if "alternates" in WORDS else optimizers[:1]:
-            differentiate(x, y)
+            loss = differentiate(x, y)
             if "accumulates" in WORDS and count % (epoch + 1):
                 continue
             for p in model.parameters():
@@ -106,6 +120,8 @@ for epoch in range(EPOCHS):
             for each in [optimizer] if "alternates" in WORDS else optimizers:
                 each.step()
             model.zero_grad()
+            if "plateau" in WORDS:
+                plateau.step(loss.item())
 
 result = {"trained": trained, "weights": torch.cat([t.flatten() for t in views]).tolist()}
 result["evaluated"] = evaluate(loader)
