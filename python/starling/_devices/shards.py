@@ -6,9 +6,9 @@ from importlib import import_module
 from typing import Any
 
 
-def is_sharded(tensor: Any) -> bool:
-    """Report whether a tensor is a DTensor, without importing that class."""
-    return hasattr(tensor, "device_mesh")
+def is_sharded(value: Any) -> bool:
+    """Report whether a value is a DTensor, without importing that class."""
+    return hasattr(value, "device_mesh")
 
 
 def gathered(tensor: Any) -> Any:
