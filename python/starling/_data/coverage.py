@@ -170,6 +170,12 @@ class Coverage:
             self._salt = zlib.crc32(self._mesh.peer.encode()) | 1
             self._key ^= self._salt
 
+    def abandon(self) -> None:
+        """Note that the script leaves its pass, and will not train the batches that it has drawn since its last step."""
+        for each in self._draws:
+            each.untrained.clear()
+        self._draws = {}
+
     def step(self) -> dict[str, Any]:
         """Count a training step, and return the fields for its message."""
         draws, self._draws = self._draws, {}

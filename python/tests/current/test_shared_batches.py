@@ -69,6 +69,15 @@ def test_whole_batches_come_in_an_order_of_the_peer(train):
     assert [a == b for a, b in zip(own, batches(train(None)))] == [True] * 3 + [False] * 3 + [True] * 14
 
 
+@pytest.mark.parametrize("switch", [3, 7])
+def test_a_batch_that_was_only_measured_does_not_count_as_trained(train, switch):
+    trainer = train(lambda step: [(0, 16)] if step < switch else "whole", max_steps=switch + 2)
+    trained = [len(set(trainer.model.seen[: 16 * (step + 1)])) for step in range(switch + 2)]
+    counted = [body["epoch"]["seen"] for body in trainer.messages if "epoch" in body]
+    assert all(count <= rows for count, rows in zip(reversed(counted), reversed(trained)))
+    assert counted[-1] == trained[-1]
+
+
 def language_model(**options):
     torch.manual_seed(0)
     sizes = {"vocab_size": 16, "n_embd": 8, "n_layer": 1, "n_head": 1, "bos_token_id": 0, "eos_token_id": 0}

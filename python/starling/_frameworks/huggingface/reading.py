@@ -78,6 +78,8 @@ class Epochs:
         self._key = key
         self._common = None
         self._resumed = 0
+        if coverage := self._mesh.session.coverage:  # the step's batch may have been read to count its tokens
+            coverage.abandon()
         if key is None:
             callbacks.separate(self._loader, self._mesh, number)
         self._pass = chain(self._loader)  # begins with its first batch, after take has set the order
