@@ -44,6 +44,8 @@ class _Handler(BaseHTTPRequestHandler):
         elif "/commit/" in self.path:
             files = [line["value"] for line in map(json.loads, body.splitlines()) if line["key"] == "file"]
             self.server.commits.append({file["path"]: base64.b64decode(file["content"]) for file in files})
+        elif "/buckets/" in self.path:
+            self.server.commits.append({json.loads(line)["path"]: b"" for line in body.splitlines()})
         self.send_response(200)
         self.end_headers()
         self.wfile.write(json.dumps(reply).encode())

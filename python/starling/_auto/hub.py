@@ -1,4 +1,4 @@
-"""Lets only the speaker change repositories on the Hugging Face Hub."""
+"""Lets only the speaker change repositories and buckets on the Hugging Face Hub."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .._hooks.patches import around, by_name
 log = logging.getLogger("starling")
 
 UPLOADS = ("create_commit", "upload_file", "upload_folder", "upload_large_folder", "preupload_lfs_files")
-OTHER_CHANGES = ("create_tag", "delete_tag", "delete_repo", "super_squash_history")
+OTHER_CHANGES = ("create_tag", "delete_tag", "delete_repo", "super_squash_history", "batch_bucket_files", "delete_bucket")
 
 
 def restrict(module: Any) -> None:

@@ -94,7 +94,7 @@ def publish(folder, fate, code=0):
 
 @pytest.mark.long
 def test_the_next_peer_publishes_when_the_speaker_dies(tmp_path):
-    assert publish(tmp_path, "dies") == [{"author": b"peer-2"}]
+    assert publish(tmp_path, "dies") == [{"author": b"peer-2"}, {"peer-2": b""}]
     assert (tmp_path / "author").read_text() == "peer-2 True"
     (metrics,) = tmp_path.glob("mlruns/0/*/metrics")
     assert sorted(path.name for path in metrics.iterdir()) == ["peer-1", "peer-2"]

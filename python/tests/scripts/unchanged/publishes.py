@@ -10,7 +10,7 @@ import mlflow
 import numpy as np
 import starling
 import wandb
-from huggingface_hub import create_repo, upload_file
+from huggingface_hub import batch_bucket_files, create_repo, upload_file
 
 shared, fate = sys.argv[1:]
 run = wandb.init(dir=shared)
@@ -29,6 +29,7 @@ with starling.session(model) as mesh, mlflow.start_run():
         if step == 50 and fate == "stops":
             os.kill(os.getppid(), signal.SIGTERM)
 upload_file(path_or_fileobj=mesh.name.encode(), path_in_repo="author", repo_id="test/model")
+batch_bucket_files("test/bucket", delete=[mesh.name])
 Path("author").write_text(f"{mesh.name} {starling.speaks()}")
 wandb.log_artifact("author", name="final-model")
 wandb.finish()
