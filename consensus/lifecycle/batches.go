@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/internal/health"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // noSharing returns why the configuration rules out the shared batches that it asks for, or "".
@@ -59,6 +60,29 @@ func (m *Machine) appliesLastSums() bool {
 
 // endsShared reports whether shared steps have led the peer to the total, so that it needs no final average.
 func (m *Machine) endsShared() bool { return m.job.SharedStep() >= float64(m.job.Total()) }
+
+// sharesOpenLoop reports whether the latest step was a shared one of a loop without a total.
+func (m *Machine) sharesOpenLoop() bool { return m.job != nil && m.job.Total() == 0 && m.job.Shares() }
+
+// awaitsOpenLoops reports whether a peer whose loop had no total keeps its links until the scripts of its neighbours
+// have ended too. They may still need its part of the last sums.
+func (m *Machine) awaitsOpenLoops() bool {
+	if e := m.ending; !e.open || e.hurried || e.expired(m.now) {
+		return false
+	}
+	for _, p := range m.job.Neighbours {
+		if p.Follows && p.Stage == protocol.StageTraining {
+			return true
+		}
+	}
+	return false
+}
+
+// hasTakenLastStep reports whether a linked neighbour has taken all steps of this peer's loop without a total. The last
+// peer to end closes its links before its report of that arrives.
+func (m *Machine) hasTakenLastStep(peer consensus.Peer) bool {
+	return m.ending != nil && m.ending.open && m.job.partners[peer].report.Position >= m.job.SharedStep()
+}
 
 // othersEndedFirst reports whether a neighbour already serves a whole final model. This peer then has the same, or has
 // taken the last steps by itself, perhaps without the optimizer's state. Either way its record must not come first.

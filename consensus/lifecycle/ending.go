@@ -13,6 +13,7 @@ type ending struct {
 	keepEstimate bool // see consensus.Leaving
 	hurried      bool // Leaving came during the final average, which then waits no longer
 	together     bool // the clock has reached the total, so the neighbours end too
+	open         bool // a loop without a total has ended after a shared step; see awaitsOpenLoops
 	began        consensus.Time
 
 	procedure
@@ -74,7 +75,11 @@ func (m *Machine) beginEnding(e *ending) {
 	e.pending = map[consensus.Peer]uint64{}
 	m.ending = e
 	m.join = nil
-	if e.together {
+	if e.average && m.sharesOpenLoop() {
+		e.open = true
+		e.average = false // it would mix this model into that of a neighbour which has yet to apply the last sums
+	}
+	if e.together || e.open {
 		e.watchdog = m.newWatchdog()
 	}
 	if m.agrees() {
@@ -106,9 +111,12 @@ func (m *Machine) continueEnding() {
 	if e.ended {
 		return
 	}
-	if e.together {
+	if e.together || e.open {
 		e.tick(m.now)
 		e.deadline = e.retryAt
+	}
+	if m.awaitsOpenLoops() {
+		return
 	}
 	if e.agreement == nil {
 		if !e.advance(m, e) {

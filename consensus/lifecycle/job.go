@@ -146,7 +146,8 @@ func (m *Machine) hearProgress(from consensus.Peer, report protocol.Progress) st
 	p := m.job.partners[from]
 	nearsTheEnd := report.Position > max(p.report.Position, m.job.ModelPosition()) &&
 		report.Position <= float64(m.job.Total())
-	if m.ending != nil && nearsTheEnd {
+	catchesUp := report.Position > p.report.Position && report.Position <= m.job.SharedStep()
+	if m.ending != nil && (nearsTheEnd || m.ending.open && catchesUp) {
 		m.ending.busy(m.now)
 	}
 	p.report = report
@@ -222,6 +223,8 @@ func (m *Machine) stage() protocol.Stage {
 	case m.ending != nil && m.ending.agreement != nil && m.job.Done():
 		return protocol.StageAgreeing
 	case m.job.Done() && !m.Fetching() && (m.ending == nil || m.ending.together):
+		return protocol.StageAveraging
+	case m.ending != nil && m.ending.open:
 		return protocol.StageAveraging
 	case m.start.over:
 		return protocol.StageTraining

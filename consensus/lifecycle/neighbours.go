@@ -72,7 +72,7 @@ func (n *neighbours) training(used []consensus.Source) []consensus.Source {
 
 // Finished reports whether a linked neighbour has sent its final estimate or has begun its final average.
 func (m *Machine) Finished(peer consensus.Peer) bool {
-	if m.job != nil && m.job.Linked(peer) && m.job.partners[peer].stopped() {
+	if m.job != nil && m.job.Linked(peer) && (m.job.partners[peer].stopped() || m.hasTakenLastStep(peer)) {
 		return true
 	}
 	p, training := m.neighbours.progress[peer]

@@ -48,7 +48,7 @@ func (r *Reporter) checkRetention(s Status) {
 		}
 	}
 	switch {
-	case s.SavingShared || s.AnchorDue:
+	case s.SavingShared || s.AnchorDue || r.isCommon:
 	case s.Anchored && s.Alone:
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " + remedy
 	case s.Anchored:

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/internal/worker"
 )
 
 func TestOnlyNeighboursWithTheSameModelAreMissed(t *testing.T) {
@@ -23,6 +24,16 @@ func TestOnlyNeighboursWithTheSameModelAreMissed(t *testing.T) {
 		if r.checkRetention(Status{Steps: 1}); !strings.Contains(out.String(), "to include their data (W120)") {
 			t.Errorf("%v: printed, after a second link\n%s", verdict, out)
 		}
+	}
+}
+
+func TestAPeerThatSharedBatchesLacksNoData(t *testing.T) {
+	t.Parallel()
+	r, out := newReporter(0)
+	r.LinkUp(gossip.Up{Peer: "b"})
+	r.Block(worker.Result{Trained: consensus.Trained{Steps: 1, Step: 1}})
+	if r.checkRetention(Status{Steps: 1}); strings.Contains(out.String(), "W120") {
+		t.Errorf("printed\n%s", out)
 	}
 }
 

@@ -30,6 +30,7 @@ type progress struct {
 
 	ownSteps uint64 // since the agent started
 	averaged bool   // with another peer, since the agent started
+	isCommon bool   // the latest step had the script's own batch, which all peers have
 
 	lossNotFinite bool // the warning about it is raised
 }
@@ -53,6 +54,7 @@ func (r *Reporter) Block(done worker.Result) {
 	r.trained += done.Took()
 	r.steps += done.Steps
 	r.ownSteps += uint64(done.Steps)
+	r.isCommon = done.Step > 0
 	if !done.NoLoss {
 		r.loss += float64(done.Loss) * float64(done.Steps)
 		r.lossSteps += done.Steps
