@@ -74,6 +74,7 @@ def test_a_peer_trains_its_rows_and_evaluates_all(install, tmp_path, monkeypatch
     [
         ("two-loaders", "reads two loaders"),
         ("no-loader", "without reading one"),
+        ("no-optimizer", "without an optimizer"),
         ("thread", "another thread reads"),
         ("one-row", "at least 2 rows"),
         ("lbfgs", "several gradients within a step"),

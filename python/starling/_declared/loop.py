@@ -78,6 +78,8 @@ class Loop:
         if self._steps is None and self._batches.has_trained and self._is_patched:
             self._join()
         if self._steps is None:
+            if self._calls.has_moved() and not self._optimizers:
+                self._doubts.note(refusals.NO_OPTIMIZER, True)
             self._engines.patch()
             self._calls.open()
         else:
@@ -113,6 +115,8 @@ class Loop:
     def _after_backward(self) -> None:
         self._is_in_backward = False
         steps = self._steps
+        if not self._optimizers:
+            self._calls.mark()
         if steps is None or self._is_summing:
             return
         steps.after_backward()

@@ -15,6 +15,10 @@ NO_LOADER = (
     "--loss divides the batches of a DataLoader, and this loop takes its steps without reading one and calling "
     "backward: leave the option out, and Starling names the lines to edit"
 )
+NO_OPTIMIZER = (
+    "this loop changes its parameters without an optimizer of torch.optim, so --loss cannot tell its steps: use one, "
+    "or leave the option out and edit the loop to use starling.session"
+)
 NO_SAMPLES = "this loader does not collate samples, so --loss cannot divide its batches: give it a batch_size"
 FEW_ROWS = "--loss needs batches of at least {} rows for this model, and they have {}: raise that, or leave --loss out"
 TWO_LOADERS = "each step of this loop reads two loaders, and --loss can divide only one: let one data set return both"

@@ -11,6 +11,7 @@ from torch import nn
 from .pretrained import plain_name
 
 _PARALLEL = nn.parallel.DistributedDataParallel, nn.DataParallel
+_INNER = {"DeepSpeedEngine": "module", "_FabricModule": "_forward_module"}  # by class; torch.compile has _orig_mod
 
 
 def entry(table: Any, key: str) -> Any:
@@ -20,8 +21,8 @@ def entry(table: Any, key: str) -> Any:
 
 def unwrapped(module: Any) -> Any:
     """Return the module without wrappers at any depth. A layer that contains one is replaced by a shallow copy."""
-    parallel = isinstance(module, _PARALLEL) or type(module).__name__ == "DeepSpeedEngine"
-    inner = entry(module._modules, "module" if parallel else "_orig_mod")
+    key = "module" if isinstance(module, _PARALLEL) else _INNER.get(type(module).__name__, "_orig_mod")
+    inner = entry(module._modules, key)
     if inner is not None:
         return unwrapped(inner)
     children = {key: child if child is None else unwrapped(child) for key, child in module._modules.items()}

@@ -23,6 +23,7 @@ def flags(words, more=""):
                 "",
                 "accelerate",
                 "accelerate sum",
+                "fabric",
                 "stream",
                 "cycle sum",
                 "two-optimizers alternates",

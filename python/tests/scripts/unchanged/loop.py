@@ -66,6 +66,12 @@ if "accelerate" in WORDS:
     from accelerate import Accelerator
 
     model, loader, *optimizers = Accelerator(cpu=True).prepare(model, loader, *optimizers)
+if "fabric" in WORDS:
+    from lightning.fabric import Fabric
+
+    fabric = Fabric(accelerator="cpu")
+    loader = fabric.setup_dataloaders(loader)
+    model, *optimizers = fabric.setup(model, *optimizers)
 
 
 def batches():
@@ -93,6 +99,11 @@ def differentiate(x, y):
     return loss
 
 
+def update():
+    for p in model.parameters():
+        p.data -= 0.1 * p.grad
+
+
 if os.path.exists("died"):
     atexit.register(lambda: open("../../returned", "w").close())
 views = list(model.state_dict().values())  # as a moving average may keep them
@@ -118,7 +129,7 @@ for epoch in range(EPOCHS):
             for p in model.parameters():
                 p.grad.clamp_(-0.3, 0.3)
             for each in [optimizer] if "alternates" in WORDS else optimizers:
-                each.step()
+                update() if "no-optimizer" in WORDS else each.step()
             model.zero_grad()
             if "plateau" in WORDS:
                 plateau.step(loss.item())
