@@ -23,6 +23,7 @@ with starling.session({"w": numpy.zeros(1, "float32")}) as mesh:
 """
 
 
+@pytest.mark.long
 def test_a_loop_without_edits_is_told_which_lines_to_change(tmp_path):
     (tmp_path / "loop.py").write_text(LOOP)
     output = launch(tmp_path, "loop.py", "--peers=1", code=6)

@@ -19,6 +19,7 @@ pytestmark = [
 LOOP = SCRIPTS / "until_stopped.py"
 
 
+@pytest.mark.long
 def test_a_group_is_one_peer(tmp_path: pathlib.Path) -> None:
     torchrun = [sys.executable, "-m", "torch.distributed.run", "--nproc_per_node", 2]
     meet = ["--rdzv_backend", "c10d", "--rdzv_endpoint", "localhost:0"]  # at any free port

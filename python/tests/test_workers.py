@@ -9,7 +9,8 @@ from mesh import SCRIPTS, Peer
 
 @pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
 @pytest.mark.slow
-@pytest.mark.parametrize("method", ["spawn", pytest.param("forkserver", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("method", ["spawn", "forkserver"])
 def test_a_worker_that_imports_the_script_does_not_join(tmp_path, method):
     peer = Peer(tmp_path / "a", sys.executable, SCRIPTS / "spawns.py", method, flags=("--set=worker.restarts=0",))
     try:

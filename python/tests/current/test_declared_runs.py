@@ -91,6 +91,7 @@ def test_verify_exposes_a_wrong_declaration(tmp_path, words, declared, advice):
     assert f"use --loss {advice}" in verify(tmp_path, f"loop.py {words}", f"--loss={declared}", code=1)
 
 
+@pytest.mark.long
 def test_verify_tells_batchnorm_from_a_wrong_declaration(tmp_path):
     output = verify(tmp_path, "loop.py batchnorm dropout", "--loss=mean")
     assert re.search(r"gradients .*which is rounding\nbatchnorm .* by up to \d\d+ %\nspeed-up .*\nlimit ", output), (

@@ -18,6 +18,7 @@ def test_sharded_tensors_and_their_optimizers_resume(tmp_path: pathlib.Path) -> 
     check(peer, 4)
 
 
+@pytest.mark.long
 def test_peers_with_different_numbers_of_ranks_average(tmp_path: pathlib.Path) -> None:
     check_average(tmp_path, "trickle", "fsdp 3", "ddp 2")
 

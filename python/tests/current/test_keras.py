@@ -24,7 +24,8 @@ def test_cases(backend):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("recipe", ["auto", pytest.param("trickle", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("recipe", ["auto", "trickle"])
 def test_peers_on_different_back_ends_end_with_one_model(recipe, tmp_path):
     flags = "--recipe", recipe, "--min-peers", "2", "--set", "train.goal=sooner", "--set", "worker.restarts=0"
     peers = []

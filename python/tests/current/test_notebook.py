@@ -59,6 +59,7 @@ def notebook(tmp_path):
     await_no_agent(tmp_path)
 
 
+@pytest.mark.long
 def test_a_kernel_trains_with_a_second_peer(notebook, tmp_path):
     invitation = re.findall(r'invitation="(.*)"', notebook.run(START))[0]
     (agent,) = agents(tmp_path)

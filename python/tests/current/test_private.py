@@ -55,6 +55,7 @@ def test_the_budget_survives_a_power_cut_and_a_fresh_start(tmp_path):
     assert counted(rows) == spent + int(peer.wait_for(r"checkpoint step (\d+) saved"))
 
 
+@pytest.mark.long
 def test_two_private_sites_learn_one_model(tmp_path):
     flags = ("--min-peers", "2")
     first = Peer(

@@ -14,7 +14,9 @@ SAVED = {
 }
 
 
-@pytest.mark.parametrize("framework", ["huggingface", "lightning", pytest.param("keras", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "framework", ["huggingface", *(pytest.param(each, marks=pytest.mark.long) for each in ("lightning", "keras"))]
+)
 def test_a_trainer_attaches_and_divides_its_evaluations(tmp_path, framework):
     output = launch(tmp_path, f"trainers.py {framework}", KERAS_BACKEND="torch")
     first, second = results(tmp_path)
@@ -52,6 +54,7 @@ def test_the_speaker_stops_a_trainer_and_alone_writes_to_a_shared_folder(tmp_pat
     assert {len(list(tmp_path.glob(f"shared/{pattern}"))) for pattern in SAVED[framework]} == {1}
 
 
+@pytest.mark.long
 def test_a_loop_with_accelerate_attaches(tmp_path):
     launch(tmp_path, "trainers.py accelerate")
     first, second = results(tmp_path)
