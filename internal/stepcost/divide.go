@@ -44,7 +44,7 @@ func (d Division) Most() (parts int) {
 func divide(b Batch, unit int, trainers []Trainer) Division {
 	costs := make([]protocol.Cost, len(trainers))
 	for i, t := range trainers {
-		costs[i] = t.Cost
+		costs[i] = t.linearCost(b, unit)
 	}
 	d := Division{Unit: unit}
 	for i, p := range shard.Apportion(b.Parts/unit, costs) {
@@ -62,6 +62,16 @@ func divide(b Batch, unit int, trainers []Trainer) Division {
 		d.Portions[i] = s.portion(i, rows)
 	}
 	return d
+}
+
+// linearCost returns the cost of a portion that is not empty. Its first row already costs a call, which at a slow
+// trainer may take longer than the whole batch at another.
+func (t Trainer) linearCost(b Batch, unit int) protocol.Cost {
+	if unit == b.Parts/t.MicroBatches {
+		return t.Cost
+	}
+	call := t.Work.Times(t.CallShare / float64(t.MicroBatches))
+	return protocol.Cost{Fixed: t.Fixed + call, Work: t.Work - call}
 }
 
 // search balances portions by their sizes.

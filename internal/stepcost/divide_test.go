@@ -59,6 +59,18 @@ func TestTheSearchComesCloseToTheBestDivision(t *testing.T) {
 	}
 }
 
+func TestASlowTrainerGetsRowsOnlyIfItsCallEndsInTime(t *testing.T) {
+	for callShare, want := range map[float64]int{0.01: 2, 0.05: 1, 0.5: 0, 0.95: 0} {
+		fast := Trainer{Cost: protocol.Cost{Work: protocol.Second}, MicroBatches: 1, CallShare: callShare}
+		slow := fast
+		slow.Work *= 10
+		d := divide(Batch{Parts: 32}, 1, []Trainer{fast, slow})
+		if d.Portions[1].Count != want || d.Compute() > fast.Work {
+			t.Errorf("with a call share of %v, the portions are %+v, want %d rows in the second", callShare, d.Portions, want)
+		}
+	}
+}
+
 func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 	for seed := range uint64(60) {
 		rows := 1 + int(seed%7)
