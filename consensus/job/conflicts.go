@@ -62,7 +62,7 @@ func (j *Job) compare(n *neighbour) (changes []protocol.Discrepancy) {
 	if own > 0 && theirs > 0 && !ends && bothStepped {
 		check(&n.rate, protocol.OtherRate, lasting, own, theirs, max(own, theirs) >= rateRatio*min(own, theirs))
 	}
-	if !j.trusting && j.stepTime.Samples > 0 && !j.Done() {
+	if !j.trusting && j.stepTime.Samples > 0 && !j.Done() && j.Total() > 0 { // or else its loop cannot skip
 		doubted := p.Position > j.ceiling() && j.Lags(j.position, p.Position)
 		check(&n.position, protocol.TooFarClock, lasting, j.position, p.Position, doubted)
 	}

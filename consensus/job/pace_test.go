@@ -179,6 +179,22 @@ func TestAnotherTotalIsADiscrepancyOnceAScriptCouldHaveAdoptedIt(t *testing.T) {
 	}
 }
 
+func TestOnlyALoopThatCouldSkipAheadDoubtsAClock(t *testing.T) {
+	for _, course := range []protocol.Course{following, {}} {
+		j := among(1)
+		doubts := false
+		for step := range 3 * lasting {
+			train(j, course)
+			report := protocol.Progress{Stage: protocol.StageTraining, Steps: j.steps, Position: float64(1000 * step)}
+			changes, _ := j.Hear("a", report)
+			doubts = doubts || len(changes) > 0 && changes[0].What == protocol.TooFarClock
+		}
+		if doubts != course.Follows {
+			t.Errorf("%+v: the peer doubts the clock: %t", course, doubts)
+		}
+	}
+}
+
 func TestStepsSkippedForADeadlineAreNoSpeedup(t *testing.T) {
 	j := New(Config{Gains: true, Founder: true, Deadline: protocol.Time(1000 * stepTime)})
 	j.Tick(1)

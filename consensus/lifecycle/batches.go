@@ -65,13 +65,14 @@ func (m *Machine) endsShared() bool { return m.job.SharedStep() >= float64(m.job
 func (m *Machine) sharesOpenLoop() bool { return m.job != nil && m.job.Total() == 0 && m.job.Shares() }
 
 // awaitsOpenLoops reports whether a peer whose loop had no total keeps its links until the scripts of its neighbours
-// have ended too. They may still need its part of the last sums.
+// have ended too. They may still need its part of the last sums. One that lags would hold the run up, and can train
+// those steps itself.
 func (m *Machine) awaitsOpenLoops() bool {
 	if e := m.ending; !e.open || e.hurried || e.expired(m.now) {
 		return false
 	}
 	for _, p := range m.job.Neighbours {
-		if p.Follows && p.Stage == protocol.StageTraining {
+		if p.Follows && p.Stage == protocol.StageTraining && !m.job.Lags(p.Position, m.job.SharedStep()) {
 			return true
 		}
 	}

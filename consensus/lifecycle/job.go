@@ -146,8 +146,7 @@ func (m *Machine) hearProgress(from consensus.Peer, report protocol.Progress) st
 	p := m.job.partners[from]
 	nearsTheEnd := report.Position > max(p.report.Position, m.job.ModelPosition()) &&
 		report.Position <= float64(m.job.Total())
-	catchesUp := report.Position > p.report.Position && report.Position <= m.job.SharedStep()
-	if m.ending != nil && (nearsTheEnd || m.ending.open && catchesUp) {
+	if m.ending != nil && nearsTheEnd {
 		m.ending.busy(m.now)
 	}
 	p.report = report

@@ -35,6 +35,8 @@ type View struct {
 	asked     time.Time // when the launcher began the request that this view answers
 	mayRejoin bool      // it was found interrupted on a new connection
 
+	takesAllSteps bool // its loop cannot skip, so a slow one ends long after the others; see Settings.DeclaresLoss
+
 	total     uint64          // the step at which its run ends, as last reported; 0: unknown
 	loadTime  time.Duration   // for which the launcher has seen it load
 	summary   []notice.Notice // what its agent has said of the run at its end
@@ -147,7 +149,7 @@ func (f *follower) reload() (added []*View, err error) {
 	}
 	for _, p := range f.run.Peers {
 		if !slices.ContainsFunc(f.views, func(v *View) bool { return v.Peer.Name == p.Name }) {
-			added = append(added, &View{Peer: p})
+			added = append(added, &View{Peer: p, takesAllSteps: f.run.DeclaresLoss()})
 		}
 	}
 	f.views = append(f.views, added...)

@@ -228,13 +228,17 @@ func (v View) hasNeighbour() bool {
 }
 
 // supersededBy reports whether another peer has the result towards which v works. That is so if the other has reached
-// the total of v, or if v has not begun. A peer that trains without a total has a schedule of its own.
+// the total of v, or if v has not begun. A peer that trains without a total has a schedule of its own, unless it
+// takes the speaker's steps.
 func (v View) supersededBy(other View) bool {
 	if !other.Complete() {
 		return false
 	}
 	if v.total > 0 {
 		return other.Position >= v.total
+	}
+	if v.takesAllSteps && other.Role.Speaks {
+		return true
 	}
 	hasSteps := v.Saved.Steps > 0 || v.State != nil && v.State.Step > 0
 	return !hasSteps && !v.Silent

@@ -28,6 +28,8 @@ var answers = map[string][]host.Status{
 	"training":   {atStep(50, 100, "")},
 	"longer":     {atStep(50, 200, "")},
 	"own":        {atStep(50, 0, "")},
+	"declared":   {atStep(50, 0, "")},
+	"speaker":    {{Phase: host.Finished, Position: 100, Role: host.Role{Speaks: true}}},
 	"own-stall":  {atStep(50, 0, stallWarning)},
 	"hung":       {atStep(100, 100, stallWarning)},
 	"frozen":     {atStep(50, 100, ""), {Phase: host.Running, Silent: true}},
@@ -46,6 +48,7 @@ func viewsAt(kinds string, at time.Duration) (views []View) {
 	for i, kind := range strings.Split(kinds, "+") {
 		v := View{Peer: Peer{Name: fmt.Sprint(i)}, Seen: true, asked: time.Time{}.Add(at), mayRejoin: kind == "returning"}
 		v.Err = errors.New("no route")
+		v.takesAllSteps = kind == "declared"
 		for _, status := range answers[kind] {
 			v.record(status, v.asked)
 		}
@@ -60,7 +63,7 @@ func TestHowLongTheLauncherWaits(t *testing.T) {
 		0: {"finished+finished", "finished+down", "finished+dead", "failed+dead"},
 		shortLimit: {
 			"ready+dead", "ready+ready+dead", "ready+failed", "released+ready+dead", "finished+training+training",
-			"finished+hung", "finished+frozen", "finished+loading", "finished+reloading", "finished+ready",
+			"finished+hung", "finished+frozen", "finished+loading", "finished+reloading", "finished+ready", "speaker+declared",
 		},
 		loadLimit: {"ready+loading", "ready+down", "ready+frozen", "ready+loading+dead"},
 		longLimit: {
@@ -70,7 +73,7 @@ func TestHowLongTheLauncherWaits(t *testing.T) {
 		noLimit: {
 			"loading+dead", "ready+ready", "released+dead", "ready+training+dead", "down+down", "failed+down", "talking",
 			"returning+returning", "evaluating+hung", "finished+own", "finished+longer", "early+training", "early+evaluating",
-			"training+hung", "reloading+hung", "swapping+hung",
+			"training+hung", "reloading+hung", "swapping+hung", "speaker+own", "finished+declared",
 		},
 	} {
 		for _, kinds := range runs {
