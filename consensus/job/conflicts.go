@@ -39,9 +39,9 @@ func (c *conflict) update(differs bool, needed int) bool {
 
 // compare returns the discrepancies with n that its latest report begins or ends.
 func (j *Job) compare(n *neighbour) (changes []protocol.Discrepancy) {
-	check := func(c *conflict, what protocol.Conflict, needed int, own, theirs float64, differs bool) {
-		if c.update(differs, needed) {
-			changes = append(changes, protocol.Discrepancy{Peer: n.name, What: what, Own: own, Theirs: theirs, On: differs})
+	check := func(c *conflict, needed int, d protocol.Discrepancy) {
+		if d.Peer = n.name; c.update(d.On, needed) {
+			changes = append(changes, d)
 		}
 	}
 	p := &n.report
@@ -49,22 +49,26 @@ func (j *Job) compare(n *neighbour) (changes []protocol.Discrepancy) {
 	if bothStepped {
 		n.checked = j.now
 	}
-	switch own := j.Total(); {
-	case own == 0 || p.Total == 0:
-	case own == p.Total || j.Done() || p.Position >= float64(p.Total): // no further step would change that
-		check(&n.total, protocol.OtherTotal, 1, float64(own), float64(p.Total), own != p.Total)
+	totals := protocol.Discrepancy{What: protocol.OtherTotal, Own: float64(j.Total()), Theirs: float64(p.Total)}
+	switch totals.On = j.Total() != p.Total; {
+	case j.Total() == 0 || p.Total == 0:
+	case !totals.On || j.Done() || p.Position >= float64(p.Total): // no further step would change that
+		check(&n.total, 1, totals)
 	case bothStepped:
-		check(&n.total, protocol.OtherTotal, settling, float64(own), float64(p.Total), true)
+		check(&n.total, settling, totals)
 	}
 	// At either end of a schedule the rate changes by a large factor in a few steps, or within a slow peer's step.
 	own, theirs, total := j.course.Rate, float64(p.Rate), float64(j.Total())
 	ends := total > 0 && min(j.position, total-j.position) < float64(edge*total)+float64(4*j.block.Advance)
 	if own > 0 && theirs > 0 && !ends && bothStepped {
-		check(&n.rate, protocol.OtherRate, lasting, own, theirs, max(own, theirs) >= rateRatio*min(own, theirs))
+		differs := max(own, theirs) >= rateRatio*min(own, theirs)
+		check(&n.rate, lasting, protocol.Discrepancy{What: protocol.OtherRate, Own: own, Theirs: theirs, On: differs})
 	}
-	if !j.trusting && j.stepTime.Samples > 0 && !j.Done() && j.Total() > 0 { // or else its loop cannot skip
-		doubted := p.Position > j.ceiling() && j.Lags(j.position, p.Position)
-		check(&n.position, protocol.TooFarClock, lasting, j.position, p.Position, doubted)
+	canSkip := total > 0 && !j.Done()
+	if !j.trusting && j.stepTime.Samples > 0 && canSkip {
+		clocks := protocol.Discrepancy{What: protocol.TooFarClock, Own: j.position, Theirs: p.Position}
+		clocks.On = p.Position > j.ceiling() && j.Lags(j.position, p.Position)
+		check(&n.position, lasting, clocks)
 	}
 	return changes
 }
