@@ -166,6 +166,10 @@ class Loop:
             self._sum()
             if any(p.grad is not None and id(p) not in steps.ids for p in parameters_of(optimizer)):
                 self._leave(steps)
+            elif steps.is_replaced:  # the script may evaluate or save before the step's turn
+                steps.sharing.exchange_state()
+                self._after_step(optimizer, None)
+                return False
         if self._steps is None and not self._is_aside and verification.is_wanted():
             self._after_step(optimizer, None)
             return False  # the peers must compare their gradients at the initial weights

@@ -115,6 +115,11 @@ class Steps:
         """Whether a backward pass has left gradients of this peer's own."""
         return bool(self._shares)
 
+    @property
+    def is_replaced(self) -> bool:
+        """Whether the step has no sum, because this peer has fallen behind and takes the state of another."""
+        return isinstance(self._step, SharedStep) and self._step.answer["action"] == "load"
+
     def after_backward(self) -> None:
         """Stop timing the task. An evaluation may come before its next batch."""
         if self._step is not None:
@@ -139,7 +144,7 @@ class Steps:
         step.finish()
         if isinstance(step, SharedStep):
             self._course.follow(step.tallies)
-        if loss is not None:
+        if loss is not None and not self.is_replaced:
             self.mesh.log(loss=sum(step.losses) if isinstance(step, SharedStep) else loss)
         self.lacks_rows = isinstance(step, SharedStep) and step.lacks_parts
         self._add_gradients(self._earlier)

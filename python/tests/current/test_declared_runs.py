@@ -60,6 +60,14 @@ def test_peers_whose_rates_follow_their_own_losses_share_all_steps(tmp_path):
 
 
 @pytest.mark.long
+def test_a_loop_that_has_fallen_behind_sees_only_models_of_the_run(tmp_path):
+    launch(tmp_path, "loop.py lags", flags(""))
+    behind, ahead = results(tmp_path)
+    assert behind["sums"] != ahead["sums"] and set(behind["sums"]) <= set(ahead["sums"])
+    assert behind["weights"] == ahead["weights"]
+
+
+@pytest.mark.long
 def test_a_loop_that_has_trained_no_divided_batch_fails(tmp_path):
     assert "trains only full batches" in launch(tmp_path, "loop.py leaves-at-short", flags(""), code=6)
 

@@ -19,7 +19,7 @@ from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 WORDS = set(sys.argv[1:])
 ROWS = 16 * 12 + 3
-EPOCHS = 3
+EPOCHS = 20 if "lags" in WORDS else 3
 torch.manual_seed(0)
 X = torch.randn(ROWS, 8)
 Y = X @ torch.randn(8, 2)
@@ -108,7 +108,7 @@ if os.path.exists("died"):
     atexit.register(lambda: open("../../returned", "w").close())
 views = list(model.state_dict().values())  # as a moving average may keep them
 endless = itertools.cycle(loader)
-trained = []
+trained, sums = [], []
 count = 0
 for epoch in range(EPOCHS):
     for x, y, numbers in batches():
@@ -118,6 +118,11 @@ for epoch in range(EPOCHS):
             os.kill(os.getpid(), signal.SIGKILL)
         if "dies" in WORDS and count > 20 and not os.path.exists("../../returned"):  # the run must outlast the restart
             time.sleep(1.5)
+        if "lags" in WORDS and count == 10 and "peer-1" in os.getcwd():  # until the other has left its sums behind
+            while not os.path.exists("../../ahead"):
+                time.sleep(0.01)
+        if "lags" in WORDS and count == 200 and "peer-2" in os.getcwd():
+            open("../../ahead", "w").close()
         trained += numbers.tolist()
         time.sleep(0.003 * len(numbers) * ("STARLING_SOCKET" in os.environ))  # so that every peer gets a portion
         if "lbfgs" in WORDS:
@@ -131,10 +136,11 @@ for epoch in range(EPOCHS):
             for each in [optimizer] if "alternates" in WORDS else optimizers:
                 update() if "no-optimizer" in WORDS else each.step()
             model.zero_grad()
+            sums.append(sum(p.sum().item() for p in model.parameters()))
             if "plateau" in WORDS:
                 plateau.step(loss.item())
 
-result = {"trained": trained, "weights": torch.cat([t.flatten() for t in views]).tolist()}
+result = {"trained": trained, "sums": sums, "weights": torch.cat([t.flatten() for t in views]).tolist()}
 result["evaluated"] = evaluate(loader)
 with torch.no_grad():
     result["loss"] = (getattr(model, "module", model).eval()(X) - Y).square().mean().item()
