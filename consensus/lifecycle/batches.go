@@ -62,7 +62,9 @@ func (m *Machine) appliesLastSums() bool {
 func (m *Machine) endsShared() bool { return m.job.SharedStep() >= float64(m.job.Total()) }
 
 // sharesOpenLoop reports whether the latest step was a shared one of a loop without a total.
-func (m *Machine) sharesOpenLoop() bool { return m.job != nil && m.job.Total() == 0 && m.job.Shares() }
+func (m *Machine) sharesOpenLoop() bool {
+	return m.job != nil && m.job.Shares() && m.job.Total() == 0 && m.job.Status().Follows
+}
 
 // awaitsOpenLoops reports whether a peer whose loop had no total keeps its links until the scripts of its neighbours
 // have ended too. They may still need its part of the last sums. One that lags would hold the run up, and can train

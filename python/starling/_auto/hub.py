@@ -14,7 +14,8 @@ from .._hooks.patches import around, by_name
 log = logging.getLogger("starling")
 
 UPLOADS = ("create_commit", "upload_file", "upload_folder", "upload_large_folder", "preupload_lfs_files")
-OTHER_CHANGES = ("create_tag", "delete_tag", "delete_repo", "super_squash_history", "batch_bucket_files", "delete_bucket")
+OTHER_CHANGES = ("create_tag", "delete_tag", "delete_repo", "super_squash_history")
+BUCKETS = ("batch_bucket_files", "delete_bucket")
 
 
 def restrict(module: Any) -> None:
@@ -36,7 +37,7 @@ def restrict(module: Any) -> None:
             return original(*args, **options)
         return module.RepoUrl(by_name(original, args, options)["repo_id"])
 
-    wrappers: dict[str, Any] = {"create_repo": create, **dict.fromkeys(UPLOADS + OTHER_CHANGES, change)}
+    wrappers: dict[str, Any] = {"create_repo": create, **dict.fromkeys(UPLOADS + OTHER_CHANGES + BUCKETS, change)}
     for name, wrapper in wrappers.items():
         if hasattr(module.HfApi, name):  # the versions differ
             around(module.HfApi, name, wrapper)

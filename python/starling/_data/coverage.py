@@ -171,7 +171,7 @@ class Coverage:
             self._key ^= self._salt
 
     def abandon(self) -> None:
-        """Note that the script leaves its pass, and will not train the batches that it has drawn since its last step."""
+        """Note that the script leaves its pass, and will not train what it has drawn since its last step."""
         for each in self._draws:
             each.untrained.clear()
         self._draws = {}
