@@ -78,7 +78,7 @@ class Loop:
         if self._steps is None and self._batches.has_trained and self._is_patched:
             self._join()
         if self._steps is None:
-            if self._calls.has_moved() and not self._optimizers:
+            if not self._optimizers and self._calls.has_moved():
                 self._doubts.note(refusals.NO_OPTIMIZER, True)
             self._engines.patch()
             self._calls.open()
