@@ -83,7 +83,7 @@ func (l *loop) onDiverged(e consensus.Diverged) {
 	if e.Tries > 0 {
 		if err := l.worker.Reset(); err == nil {
 			notice.Rollback.Sayf(l.options.Say, "",
-				"%v; nothing was published, rolling back (retries left: %d)", l.err, e.Tries)
+				"%v; no other peer got that step, rolling back (retries left: %d)", l.err, e.Tries)
 			l.err = nil
 			return
 		}

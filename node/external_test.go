@@ -206,7 +206,7 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 	}
 	testkit.Eventually(t, "it trains on", func() bool { return a.Estimate().Params[1] > 0.5 })
 	a.stop(t)
-	if text := s.text(); !strings.Contains(text, `a parameter is not finite, in tensor "w"; nothing was published`) {
+	if text := s.text(); !strings.Contains(text, `a parameter is not finite, in tensor "w"; no other peer got that step`) {
 		t.Errorf("output:\n%s", text)
 	}
 }

@@ -209,7 +209,7 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		b.said.eventually(t, "final      averaging the model with 1")
 		testkit.Eventually(t, "the last checkpoint", func() bool { return b.State().CheckpointStep == b.Estimate().Steps })
 
-		a.said.eventually(t, "the shared model is kept in ")
+		a.said.eventually(t, "the common model is kept in ")
 		_, kept, _ := strings.Cut(a.said.text(), "is kept in ")
 		step := a.State().CheckpointStep
 		testkit.Eventually(t, "later checkpoints", func() bool { return a.State().CheckpointStep > step+20 })

@@ -48,7 +48,7 @@ func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 				for _, p := range peers {
 					<-p.done
 					check(t, p.err)
-					if strings.Contains(first.text(), "training without averaging") {
+					if strings.Contains(first.text(), "training by itself") {
 						t.Error("a peer that waits for others says that it trains")
 					}
 					same := slices.Equal(p.result.Params, peers[0].result.Params)

@@ -97,7 +97,7 @@ func (l *loop) awaitSaves() {
 }
 
 // errStranded ends a peer whose donors have left in the middle of a transfer.
-var errStranded = errors.New("this peer has only a part of the run's model, and no donor has returned: " +
+var errStranded = errors.New("this peer has only a part of the run's model, and no peer has sent the rest: " +
 	"start a peer that has the model, and run this command again")
 
 func (l *loop) onStranded() {

@@ -38,7 +38,7 @@ func TestInPlaceSurvivorIsAnchored(t *testing.T) {
 	b.stop(t)
 	holds := func() {
 		t.Helper()
-		a.script.stepUntil("the anchor", a.says("anchored to the shared model"))
+		a.script.stepUntil("the anchor", a.says("close to the common model"))
 		a.script.stepUntilHeldBack()
 		a.end(t)
 	}

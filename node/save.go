@@ -255,7 +255,7 @@ func (l *loop) finalSave() error {
 	r := l.prepareSave(state, params)()
 	if errors.Is(r.err, worker.ErrLost) {
 		if l.stopReason == script.ReasonDone {
-			return fmt.Errorf("%w: no checkpoint at step %d: %w; close the mesh before the script exits",
+			return fmt.Errorf("%w: no checkpoint at step %d: %w; call mesh.close() before the script exits",
 				ErrStorage, state.Steps, worker.ErrLost)
 		}
 		notice.Storage.Sayf(l.options.Say, "", "checkpoint none at step %d: %v", state.Steps, worker.ErrLost)

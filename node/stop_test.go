@@ -174,7 +174,7 @@ func TestDivergenceStopsPeer(t *testing.T) {
 	if !errors.Is(err, ErrDiverged) || result.Reason != "diverged" || result.Score != nil {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
-	if !strings.Contains(text, "; this peer stopped publishing so that it does not spread") {
+	if !strings.Contains(text, "; this peer stopped sending its model so that it does not spread") {
 		t.Errorf("output:\n%s", text)
 	}
 	if strings.Contains(text, "checkpoint step") {

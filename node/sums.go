@@ -72,7 +72,7 @@ func (l *loop) updateSums() {
 	linked := len(view.Peers)
 	view.Peers = slices.DeleteFunc(view.Peers, func(peer consensus.Peer) bool { return l.withoutSums[peer] })
 	if len(view.Peers) < linked {
-		view.Obstacle = "a neighbour does not sum gradients; check its train.batches, and upgrade it if it has release 0.4.0"
+		view.Obstacle = "another peer does not sum gradients; check its train.batches, and upgrade it if it has 0.4.0"
 	}
 	if l.adversary.Load() != nil {
 		view.Obstacle = cmp.Or(view.Obstacle, summing.UnderAttack)

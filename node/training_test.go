@@ -368,7 +368,7 @@ func TestARunWithoutAClockLearnsAllClasses(t *testing.T) {
 					checkSavedAccuracy(t, p, 0.95)
 				}
 				if c.victim != slow {
-					said[slow].eventually(t, "training alone, anchored")
+					said[slow].eventually(t, "training alone, close to")
 				}
 			})
 		})

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-ml/starling/internal/hint"
 )
 
-const rootLong = `Starling trains one model on many machines without a server. Each peer trains
-its own copy on its own data and averages it with its neighbours' copies. Slow
-peers do not stall the run, and their data still count.
+const rootLong = `Starling trains one model on many machines without a server. The peers share
+each batch and sum their gradients, or else average their models. A slow or dead
+peer does not stall the run.
 
   starling demo             run eight peers on this machine, one of them slow
   starling run              train your script on several machines, over ssh

@@ -18,12 +18,15 @@ import (
 	"github.com/starling-ml/starling/settings"
 )
 
-const runLong = `Trains one model with your script on several hosts, or with several peers on
-this machine. It copies the agent and the current folder to each host over ssh,
-checks Python and the script's packages there, starts a private run, and shows
-its progress. At the end the script's files and the final model are in the
-current folder. Hugging Face, Lightning and Keras trainers need no edit.
-With --loss, neither does a PyTorch loop over a DataLoader.
+const runLong = `Runs your training command as several peers, on this machine or on the hosts
+that you name. The peers share each batch and take the step of one machine, also
+if one of them is slow or dies. If they cannot share batches, they average their
+models. Hugging Face, Lightning and Keras trainers need no edit. With --loss,
+neither does a PyTorch loop over a DataLoader.
+
+It copies itself and the current folder to each host over ssh, checks Python and
+the script's packages there, starts a private run, and shows its progress. At
+the end the script's files and the final model are in the current folder.
 
 The run continues if this terminal closes, unless the hosts reach each other
 only over ssh. Ctrl-C stops it, and the same command resumes it. The host
@@ -56,7 +59,7 @@ func newRun() *cobra.Command {
 	r.watchFlags.add(cmd)
 	flags.StringVarP(&r.settings.Output, "output", "o", "", "`FILE` or DIR/ for the final model")
 	flags.StringArrayVar(&r.settings.Env, "env", nil, "give the script `NAME=VALUE`, or this shell's value of NAME")
-	flags.StringArrayVar(&r.settings.Set, "set", nil, "set a value on every agent, as in train.stop.time=1h")
+	flags.StringArrayVar(&r.settings.Set, "set", nil, "set a value at every peer, as in train.stop.time=1h")
 	flags.StringVar(&r.settings.SSHConfig, "ssh-config", "", "`FILE` to use in place of ~/.ssh/config")
 	flags.StringVar(&r.maxSize, "max-size", "1GB", "largest project folder to copy")
 	flags.StringVar(&r.maxReturn, "max-return", "2GB", "largest file of the script that comes back by itself")
@@ -215,7 +218,7 @@ func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Int
 		value, set := os.LookupEnv(name)
 		switch {
 		case name == "" || strings.HasPrefix(name, "STARLING_"):
-			return 0, usage("--env %q: name a variable of the script; --set changes the agent's settings", name)
+			return 0, usage("--env %q: name a variable of the script; --set changes Starling's settings", name)
 		case !given && !set:
 			return 0, usage("--env %s: this shell has no such variable: export it, or write %[1]s=VALUE", name)
 		case !given:

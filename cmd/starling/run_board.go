@@ -151,7 +151,7 @@ func (b *runBoard) answering() (launcher.Peer, bool) {
 func peerTable(views []launcher.View) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "PEER\tSTATE\tSTEP TIME\tLOSS\tNEIGHBOURS")
+	fmt.Fprintln(table, "PEER\tSTATE\tSTEP TIME\tLOSS\tCONNECTIONS")
 	for _, v := range views {
 		state, figures := string(v.Activity()), "\t\t"
 		if v.Phase == host.Absent && v.Err == nil && !v.Seen {

@@ -27,7 +27,7 @@ func TestTableOfLaunchedPeers(t *testing.T) {
 		{Peer: launcher.Peer{Name: "laptop"}, Seen: true, Err: errors.New("no route")},
 		{Peer: launcher.Peer{Name: "new"}},
 	}
-	const want = `PEER     STATE               STEP TIME   LOSS     NEIGHBOURS
+	const want = `PEER     STATE               STEP TIME   LOSS     CONNECTIONS
 gpu1     training            12.3 ms     0.1235   1
 gpu2     waiting for peers   -           -        0
 gpu3     loading

@@ -86,7 +86,7 @@ func newRunAttach() *cobra.Command {
 func newRunLogs() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "logs [PEER]", Short: "print the output of a peer", Args: arguments(0, 1),
-		Long: "Prints all that a peer's agent and script have printed, by default for the first\n" +
+		Long: "Prints the output of Starling and the script at a peer, by default for the first\n" +
 			"peer. The folder .starling/logs keeps a copy, also for a host that is down.",
 		Example: "  starling run logs gpu2 --follow",
 	}

@@ -43,7 +43,7 @@ func (m *Machine) Sharing(buffer []consensus.Peer) Sharing {
 	case m.job.undivided:
 		s.Obstacle = "the script of a peer does not share them; see its output, and its version of the Python package"
 	case m.degree()+1 < len(m.config.Members):
-		s.Obstacle = "not all peers are neighbours; set topology.graph: full"
+		s.Obstacle = "not every peer is linked to every other; set topology.graph: full"
 	}
 	return s
 }

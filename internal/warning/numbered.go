@@ -51,15 +51,15 @@ var running = []Entry{
 	},
 	{"W102", "The evaluation failed.", "Check the held-out data of train.task."},
 	{
-		"W103", "The peer has no neighbour and trains alone.",
-		"Start another agent of the same run. If one is running, run starling doctor.",
+		"W103", "The peer is connected to no other, and trains alone.",
+		"Start another peer of the same run. If one is running, run starling doctor.",
 	},
 	{
 		"W104", "Training stalled or diverged.",
 		"After a divergence, lower the learning rate. To restart a stalled script, set worker.timeout.",
 	},
 	{
-		"W105", "A neighbour has different settings, or a release that lacks one.",
+		"W105", "Another peer has different settings, or a release that lacks one.",
 		"Give all peers the same train section and release, unless this is intended.",
 	},
 	{"W106", "Two agents use the same identity key.", "Delete the copy of the key, and start that agent again."},
@@ -70,15 +70,15 @@ var running = []Entry{
 	{"W108", "A figure of mesh.log was dropped.", "Log fewer figures, or give them shorter names."},
 	{"W109", "Announced members are unreachable.", "Run starling doctor. If they are forged, set access.key_file."},
 	{"W110", "The last checkpoint failed.", "Free some disk space, or change checkpoint.dir."},
-	{"W115", "A neighbour's estimates are outliers.", "Check that neighbour's data and settings, or set train.robust."},
-	{"W120", "Neighbours have left, and their data no longer count.", "Start them again, or stop this peer."},
+	{"W115", "Another peer's weights are outliers.", "Check that peer's data and settings, or set train.robust."},
+	{"W120", "Other peers have left, and their data no longer count.", "Start them again, or stop this peer."},
 	{"W121", "Two peers train on the same batches.", "Use starling.shard(dataset), or seed the script with mesh.peer."},
 	{"W122", "Peers split their data differently.", "Use the same seed for the split on all peers."},
 	{"W123", "The script trains in bursts, and an agent of an earlier release loses progress.", "Upgrade all peers."},
-	{"W124", "A link to a neighbour cannot be opened.", "Run starling doctor on that peer."},
+	{"W124", "A link to another peer cannot be opened.", "Run starling doctor on that peer."},
 	{"W125", "The table may have a problem.", "Read the peer's output at start-up, and check the table."},
 	{
-		"W126", "The neighbours leave the peer out of most mixes, so its data hardly count.",
+		"W126", "The others leave the peer out of most averages, so its data hardly count.",
 		"If the peer is only slow, use a recipe that also averages with slow peers, such as auto.",
 	},
 	{"W127", "The script's loss is NaN or infinite.", "Check the script's data, or lower its learning rate."},
@@ -87,7 +87,7 @@ var running = []Entry{
 		"Give all peers the same number of steps, or the same epochs, rows and batch size.",
 	},
 	{"W131", "The peers' learning rates differ widely.", "Give all peers the same rate, and a schedule by steps."},
-	{"W132", "A neighbour reports an implausible step.", "If its report is true, restart the peer that warns."},
+	{"W132", "Another peer reports an implausible step.", "If its report is true, restart the peer that warns."},
 	{
 		"W133", "Some peers have not confirmed the final model. They have failed, or may have ended with another.",
 		"Compare the peers' lines that begin with final, and export the model that is the average of most peers.",
@@ -105,8 +105,8 @@ var running = []Entry{
 		"Run the same command again, which trains those steps.",
 	},
 	{
-		"W140", "A neighbour has trained a model that began from other initial weights, so the two are not averaged.",
+		"W140", "Another peer has trained a model that began from other initial weights, so the two are not averaged.",
 		"Stop all peers of the model that you give up, and start each with --fresh, which keeps its checkpoints.",
 	},
-	{"W141", "The peer waits for the run's model, and no member can send it.", "Start a peer that has the model."},
+	{"W141", "The peer waits for the run's model, and no other peer can send it.", "Start a peer that has the model."},
 }

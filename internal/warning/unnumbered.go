@@ -14,7 +14,8 @@ var agent = []Entry{
 		"Create the run with --key, or set access.key_file.",
 	},
 	{
-		"cannot anchor training to the shared model", "A peer that trains in place could not save the shared model.",
+		"cannot keep training close to the common model",
+		"Other peers have left, and this one could not save the model that it had in common with them.",
 		"Free some space in checkpoint.dir.",
 	},
 	{
@@ -133,7 +134,7 @@ var python = []Entry{
 	},
 	{
 		"call starling.wrap or starling.session before it",
-		"The loop cannot follow the run's clock, because it began before the script joined.",
+		"The loop takes all its steps, because it began before the script joined.",
 		"Move that call above the loop.",
 	},
 	{
@@ -159,7 +160,7 @@ var python = []Entry{
 		"If that is not intended, undo the change.",
 	},
 	{
-		"each step overwrites the mix", "The script computes a parameter from a copy, or anew, so mixes do not last.",
+		"each step overwrites the average", "The script computes a parameter from a copy, or anew, so no average lasts.",
 		"Register the optimizer that holds the master weights, or train the model's own parameters.",
 	},
 	{
@@ -168,7 +169,7 @@ var python = []Entry{
 	},
 	{
 		"give starling.epochs the loader that it reads",
-		"The loop cannot follow the run's clock, because it reads another loader.",
+		"The loop takes all its steps, because it reads another loader.",
 		"Pass that loader to starling.epochs.",
 	},
 	{
@@ -186,7 +187,7 @@ var python = []Entry{
 		"Uninstall both, and then install starling-mesh again.",
 	},
 	{
-		"has not closed the mesh", "A rank was still running when rank 0 closed the mesh.",
+		"has not called mesh.close()", "A rank was still running when rank 0 left the run.",
 		"Call mesh.close() on all ranks.",
 	},
 	{
@@ -215,7 +216,7 @@ var python = []Entry{
 	},
 	{
 		"the length of this loop is unknown",
-		"A loop with accelerate has no enclosing range, so it does not follow the clock.",
+		"A loop with accelerate has no enclosing range, so Starling cannot tell how many steps it has.",
 		"Add --loss to starling run, or loop over a range of epochs.",
 	},
 	{
@@ -225,7 +226,7 @@ var python = []Entry{
 	},
 	{
 		"this peer does not share its batches",
-		"The script accumulates micro-batches, but the peers cannot divide them. They use the gain instead.",
+		"The peers cannot divide the batches of this script. They use the gain instead.",
 		"Remove the cause that the message names, or set train.batches: whole.",
 	},
 	{
@@ -247,9 +248,9 @@ var python = []Entry{
 		"lr was edited to", "The restored scheduler overrides a new learning rate.",
 		"To begin anew with that rate, use --fresh.",
 	},
-	{"no agent: this trains alone", "The script was started without an agent.", "Start it with starling exec."},
+	{"no agent: this trains alone", "The script was started without Starling.", "Start it with starling run."},
 	{
-		"no step of this script has reached the mesh",
+		"no step of this script has reached Starling",
 		"The script took no step with the optimizer that starling.wrap returned.",
 		"Wrap the optimizer that trains the model.",
 	},
@@ -314,11 +315,11 @@ var python = []Entry{
 		"If the script draws it at random, make it a buffer or set a seed. Otherwise give it the policy keep.",
 	},
 	{
-		"the mesh closed without the final average", "A rank of the process group failed.",
+		"this peer has left without the final model", "A rank of the process group failed.",
 		"Correct that failure, and start the script again.",
 	},
 	{
-		"the model did not receive the final average", "The script lost its agent while closing.",
+		"the script did not receive the final model", "The script lost its agent while closing.",
 		"Export the model from the agent's checkpoint, or from another peer.",
 	},
 	{
@@ -327,7 +328,7 @@ var python = []Entry{
 		"If each peer needs its own values, give the buffer the policy keep.",
 	},
 	{
-		"the optimizer trains", "Some trained parameters are not in the model, so they are not exchanged.",
+		"the optimizer trains", "Some trained parameters are not in the model, so they are not averaged.",
 		"Give Starling one module that holds all of them.",
 	},
 	{
@@ -345,15 +346,15 @@ var python = []Entry{
 	},
 	{
 		"the run's weights replace those that the script loaded",
-		"A process group changed its weights between two sessions.",
+		"A process group changed its weights between two trainings.",
 		"Load the weights after joining.",
 	},
 	{
-		"the script changed its weights since the last session", "Other peers may mix the earlier model back in.",
+		"the script changed its weights since it last trained", "Other peers may bring the earlier model back.",
 		"For an independent fold or trial, use --fresh and another --run.",
 	},
 	{
-		"the script has reinitialised or replaced its weights", "Other peers mix the earlier model back in.",
+		"the script has reinitialised or replaced its weights", "Other peers bring the earlier model back.",
 		"For an independent fold or trial, use --fresh and another --run.",
 	},
 	{

@@ -88,7 +88,7 @@ func TestEvents(t *testing.T) {
 	}
 	want := []string{
 		"1 a joined", "2 a link to b is punched",
-		"3 b W103: The peer has no neighbour and trains alone.", "3 a is gone",
+		"3 b W103: The peer is connected to no other, and trains alone.", "3 a is gone",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("events:\n%s", strings.Join(got, "\n"))

@@ -169,7 +169,7 @@ class Group(Mesh):
             if not isinstance(failure, RankLost):
                 raise
             if error is None:
-                log.warning("the mesh closed without the final average: %s", failure)
+                log.warning("this peer has left without the final model: %s", failure)
         finally:
             if not postponed:
                 self.connection.waits = True  # if the link is still open, drop it without another turn
@@ -371,8 +371,8 @@ class Group(Mesh):
         for remote, arrival in zip(self._remotes, arrivals):
             if remote.blocked and not self._replicated and not self.connection.finished and self._may_postpone():
                 log.warning(
-                    "rank %d has not closed the mesh, and its device may be in a collective: the final average is "
-                    "taken only when the script ends; call mesh.close() on all ranks", remote.rank,
+                    "rank %d has not called mesh.close(), and its device may be in a collective: the final model "
+                    "arrives only when the script ends; call mesh.close() on all ranks", remote.rank,
                 )  # fmt: skip
                 self._postponed, self.connection.arrivals = True, None
                 for each in self._remotes:
@@ -380,9 +380,9 @@ class Group(Mesh):
                 raise Postponed
         for remote, arrival in zip(self._remotes, arrivals):
             if remote.silent:
-                log.warning("rank %d has not closed the mesh, and does not answer", remote.rank)
+                log.warning("rank %d has not called mesh.close(), and does not answer", remote.rank)
             elif not arrival.call and (self._replicated or remote.readable):
-                log.warning("rank %d has not closed the mesh, and receives the final model where it is", remote.rank)
+                log.warning("rank %d has not called mesh.close(), and gets the final model where it is", remote.rank)
 
 
 def _left(deadline: float) -> float:

@@ -73,7 +73,7 @@ class MeshCallback(keras.callbacks.Callback):
         randomness.separate(self.mesh, model, fit)
         self._steps, self._losses = batches.Steps(model.optimizer), batches.Losses(model)
         if obstacle and self.mesh.session.clock.reading.clocked:
-            log.warning("this fit takes all its steps and does not follow the run's clock: %s", obstacle)
+            log.warning("this fit takes all its steps, and will not finish sooner: %s", obstacle)
         elif not obstacle and fit and keras_fit.can_move(fit, model, optimizers.inner(model.optimizer)):
             self._progress = progress.Progress(self.mesh, model, fit, self.params, iterations)
             if can_divide(self.mesh, self._policies):

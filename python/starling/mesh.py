@@ -31,12 +31,12 @@ SILENCE = 60.0  # seconds after which an agent that says nothing is gone
 PAUSE = 1.0  # seconds between two looks for an agent that is gone
 GRACE = 5.0  # seconds for which a loop that calls step may run on after the run is over
 ONE_MODEL = (
-    "another model or optimizer of this process is in the mesh: to train several, give starling.session one module with "
+    "another model or optimizer of this process is in the run: to train several, give starling.session one module with "
     "all of them, such as torch.nn.ModuleDict, and call step of its mesh after theirs; to leave with one, call close of "
     "its mesh"
 )
 CAPTURED = (
-    "this step is being captured in a CUDA graph, whose replays would never reach the mesh: use starling.session and "
+    "this step is being captured in a CUDA graph, whose replays would never reach Starling: use starling.session and "
     "mesh.state.add(optimizer=optimizer) instead of starling.wrap, and call mesh.step() after each replay, outside it"
 )
 
@@ -355,4 +355,4 @@ class Mesh:
                 self.connection.attach(SILENCE)
             self.session.update_copies()  # the next turn may report no change
             if not resting:
-                log.warning("the agent is back: this trains in the mesh again")
+                log.warning("the agent is back: this trains with the other peers again")

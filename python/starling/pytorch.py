@@ -131,8 +131,8 @@ def leave(mesh: Mesh) -> None:
     error = getattr(sys, "last_value", None)
     if mesh.idle and error is None and not mesh.session.clock.skipped:
         log.warning(
-            "no step of this script has reached the mesh: it has trained none, or with another optimizer than that which "
-            "starling.wrap got"
+            "no step of this script has reached Starling: it has trained none, or with another optimizer than that "
+            "which starling.wrap got"
         )
     mesh.close(error)
 
@@ -380,7 +380,7 @@ class Module(Model):
             names = dict.fromkeys([*self._may_be_unfrozen(), *other._may_be_unfrozen()])
             raise Refused(
                 "model",
-                "layers were frozen or unfrozen since this model first joined, but a run always exchanges the same "
+                "layers were frozen or unfrozen since this model first joined, but a run always averages the same "
                 f"tensors: pass {averaging(names)} each time it joins, and start anew with --fresh",
             )
 

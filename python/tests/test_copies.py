@@ -67,7 +67,7 @@ def test_copies_follow(where, tmp_path):
 def test_copies_in_another_order_are_refused(tmp_path):
     model = network()
     optimizer = torch.optim.SGD([p.detach().clone().requires_grad_() for p in model.parameters()][::-1], 0.1)
-    refusal = pytest.raises(starling.Refused, match="would undo every mix")
+    refusal = pytest.raises(starling.Refused, match="would undo averaging")
     with agent(tmp_path, talk) as at, refusal, starling.session(model, socket=at) as mesh:
         mesh.state.add(optimizer=optimizer)
 
@@ -75,5 +75,5 @@ def test_copies_in_another_order_are_refused(tmp_path):
 def test_ftrl_is_refused(tmp_path):
     model = network()
     optimizer = type("FTRL", (torch.optim.SGD,), {})(model.parameters(), 0.1)
-    with pytest.raises(starling.Refused, match="would undo every mix"):
+    with pytest.raises(starling.Refused, match="would undo averaging"):
         starling.wrap(optimizer, model, socket=str(tmp_path / "s"))

@@ -61,7 +61,7 @@ def train(model, optimizer, steps=20, noise=1.0, after=lambda: None):
 def test_hidden_master_weights_are_refused(tmp_path, wraps, noise):
     model = network()
     optimizer = Hidden(model.parameters(), 0.01)
-    with mixing(tmp_path) as at, pytest.raises(starling.Refused, match='overwrites the mix of "0.weight", so this'):
+    with mixing(tmp_path) as at, pytest.raises(starling.Refused, match='overwrites the average of "0.weight", so this'):
         mesh = starling.wrap(optimizer, model, socket=at).mesh if wraps else starling.session(model, socket=at)
         train(model, optimizer, 8, noise, after=lambda: wraps or mesh.step())
 
@@ -101,4 +101,4 @@ def test_a_layer_that_the_script_computes_gets_a_warning(tmp_path, caplog):
     optimizer.step = lambda: (torch.optim.SGD.step(optimizer), model[2].weight.data.fill_(0.1))
     with mixing(tmp_path) as at, starling.wrap(optimizer, model, socket=at).mesh:
         train(model, optimizer)
-    assert caplog.text.count('overwrites the mix of "2.weight", which is therefore not averaged') == 1
+    assert caplog.text.count('overwrites the average of "2.weight", so each peer keeps its own') == 1

@@ -53,7 +53,7 @@ def test_a_script_outlives_an_agent_that_did_not_start_it(tmp_path: pathlib.Path
         peer.kill()
         peer.start()
         peer.wait_for("the agent is gone .* this trains alone until it is back")
-        peer.wait_for("the agent is back: this trains in the mesh again")
+        peer.wait_for("the agent is back: this trains with the other peers again")
         peer.end(interrupt=True)
         assert script.wait() == 0
     finally:

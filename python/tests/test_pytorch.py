@@ -202,7 +202,7 @@ def test_what_other_peers_never_learn_of(tmp_path: pathlib.Path, caplog: pytest.
         starling.pytorch.leave(optimizer.mesh)
     assert [r.message.partition(":")[0] for r in caplog.records] == [
         "the optimizer trains 1 tensor that is not in the model, and other peers never learn of it",
-        "no step of this script has reached the mesh",
+        "no step of this script has reached Starling",
     ]
 
 
@@ -394,7 +394,7 @@ def test_one_model_of_a_process(tmp_path: pathlib.Path) -> None:
         train(second, another)
         with pytest.raises(RuntimeError, match="to train several, give starling.session one module with all"):
             train(first, optimizer)
-        with pytest.raises(RuntimeError, match="another model or optimizer of this process is in the mesh"):
+        with pytest.raises(RuntimeError, match="another model or optimizer of this process is in the run"):
             starling.session(nn.Linear(2, 3), socket=at)
         another = starling.wrap(another, second, socket=at)  # only its last line runs again
         train(second, another)

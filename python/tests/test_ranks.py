@@ -77,7 +77,7 @@ def test_a_failure_ends_all_ranks(tmp_path: pathlib.Path, run: str, message: str
         ("split 3 4 freezes", r"(?s)(RankLost: rank 2 of this peer has not answered for 1 s.*){2}"),
         ("split 2 4 first-freezes", "RankLost: rank 0 of this peer has not answered for 2 s"),
         ("split 2 4 freezes-in-turn", "rank 1 of this peer has not answered for 1 s"),
-        ("ddp 2 4 freezes-at-the-end", "rank 1 has not closed the mesh, and does not answer"),
+        ("ddp 2 4 freezes-at-the-end", r"rank 1 has not called mesh.close\(\), and does not answer"),
     ],
 )
 @pytest.mark.long
@@ -111,7 +111,7 @@ def test_a_turn_may_last_while_the_agent_talks(tmp_path: pathlib.Path, monkeypat
 def test_a_rank_that_never_joins_is_named() -> None:
     def script(rank: int) -> None:
         if rank == 0:
-            with pytest.raises(channel.RankLost, match="rank 1 has not joined the mesh: call starling at all ranks"):
+            with pytest.raises(channel.RankLost, match="rank 1 has not joined the run: call starling at all ranks"):
                 starling.session(torch.nn.Linear(2, 2))
 
     at_ranks(2, script)
@@ -140,7 +140,7 @@ def test_tensor_parallelism_of_deepspeed_is_refused() -> None:
 
 def test_a_rank_does_not_load_the_partition_of_rank_0() -> None:
     partition = Partition(types.SimpleNamespace(rank=1, world_size=2))
-    with pytest.raises(ValueError, match="rank 1 had not closed the mesh when it was saved"):
+    with pytest.raises(ValueError, match=r"rank 1 had not called mesh.close\(\) when it was saved"):
         partition.load_state_dict({"rank": (0, 2), "local": {}})
 
 

@@ -236,7 +236,7 @@ func TestLauncherNamesBadHosts(t *testing.T) {
 	p.finish(p.launch("down,rekeyed,other-cpu,full,good"), 2,
 		`^  down: it does not answer .*Connection refused.*ssh -F \S+ down works$`,
 		`^  rekeyed: its host key has changed.*fingerprint`,
-		`^  other-cpu: its system is "linux/\w+", and this agent is for linux/.*--agent$`,
+		`^  other-cpu: its system is "linux/\w+", and this program is for linux/.*--agent$`,
 		`^  full: its disk is full.*--dir$`)
 	p.checkIdle()
 

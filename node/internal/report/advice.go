@@ -27,7 +27,7 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 		for i, peer := range suspects {
 			names[i] = r.Members.Name(peer)
 		}
-		text := fmt.Sprintf("estimates of %s are too far away for training to explain, and damage the model: %s",
+		text := fmt.Sprintf("the weights of %s differ more than training explains, and damage the model: %s",
 			strings.Join(names, ", "), consensus.RobustAdvice(len(names), r.Options.Fragmented()))
 		r.warn("W115", "suspect", text)
 	}
@@ -44,20 +44,20 @@ func (r *Reporter) checkRetention(s Status) {
 	if s.Outlasted {
 		remedy = "the others have finished: with the same train.stop.time, all peers end together"
 		if r.Agent.Train.Clocked() {
-			remedy = "the others have finished: peers end together if they follow the run's clock with the same total"
+			remedy = "the others have finished: peers end together if all loop over starling.steps with the same number"
 		}
 	}
 	switch {
 	case s.SavingShared || s.AnchorDue || r.isCommon:
 	case s.Anchored && s.Alone:
-		text = "training alone, anchored to the shared model so as not to forget the data of the others; " + remedy
+		text = "training alone, close to the common model so as not to forget the data of the others; " + remedy
 	case s.Anchored:
-		text = "some neighbours have left; training is anchored to the shared model so as not to forget their data"
+		text = "some peers have left; training stays close to the common model so as not to forget their data"
 	case s.Partners == 0 && s.Training == 0 && len(r.sharers) > 0 && s.Steps > 0:
 		text = "training alone, on this peer's data only; " + remedy
 	}
 	if text != "" && s.Shared != "" && s.Partners == 0 {
-		text += "; the shared model is kept in " + s.Shared
+		text += "; the common model is kept in " + s.Shared
 	}
 	if text == r.retentionWarning {
 		return

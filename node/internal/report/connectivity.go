@@ -88,7 +88,7 @@ func (r *Reporter) checkIsolation(s Status) {
 	}
 	if s.Links > 0 {
 		if r.isolationWarned {
-			r.Say("together   averaging with neighbours after %s alone", time.Since(r.isolatedSince).Round(time.Second))
+			r.Say("together   training with other peers after %s alone", time.Since(r.isolatedSince).Round(time.Second))
 		}
 		r.isolationWarned, r.isolatedSince = false, time.Time{}
 		r.Meter.ClearWarning("W103")
@@ -104,7 +104,7 @@ func (r *Reporter) checkIsolation(s Status) {
 	expectsOthers := len(r.Members.List()) > 1 || planned > 1 && neverLinked
 	if !r.isolationWarned && (!expectsOthers || time.Since(r.isolatedSince) >= isolationDelay) {
 		r.isolationWarned = true
-		r.warn("W103", fmt.Sprintf("step %-5d", s.Steps), "alone; training without averaging until a neighbour joins")
+		r.warn("W103", fmt.Sprintf("step %-5d", s.Steps), "alone; training by itself until another peer joins")
 	}
 }
 

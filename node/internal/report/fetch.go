@@ -46,9 +46,9 @@ func (r *Reporter) Fetching(e consensus.Fetched, round, steps uint64) {
 			Took: time.Since(f.began),
 		})
 	default:
-		text := fmt.Sprintf("no donor is left after %d of %d fragments", e.Done, e.Of)
+		text := fmt.Sprintf("no peer has the model after %d of %d parts", e.Done, e.Of)
 		r.Meter.Emit(r.Now(), observe.StateFetch{Outcome: "failed", Error: text})
-		r.Say("state      %s; training starts, and the rest follows when a neighbour returns", text)
+		r.Say("state      %s; training starts, and the rest follows when a peer returns", text)
 	}
 	r.fetch, r.interval = nil, interval{start: time.Now()}
 }
@@ -63,9 +63,9 @@ func (f *fetch) donors() []consensus.Peer {
 // awaited describes what a fetch without progress needs.
 func (f *fetch) awaited() string {
 	if f.last.Done == 0 {
-		return "the first fragment of the model"
+		return "the first part of the model"
 	}
-	return fmt.Sprintf("another donor after %d of %d fragments; start a peer that has the model", f.last.Done, f.last.Of)
+	return fmt.Sprintf("the model after %d of %d parts; start a peer that has it", f.last.Done, f.last.Of)
 }
 
 // printFetch prints the progress of a fetch, less often as it goes on.

@@ -21,7 +21,7 @@ var holdTexts = map[job.Cause]string{
 	job.ByStart: "the gain rises gradually at the start of a run",
 	job.BySimilarity: "the peers' updates were too similar, as early in a run or with a large batch, or their data " +
 		"too different",
-	job.ByInterval: "the models drifted apart between two exchanges",
+	job.ByInterval: "the peers' models drifted apart before they were averaged, as on slow links",
 }
 
 // scriptLimits holds what the script has last reported; see worker.Result.

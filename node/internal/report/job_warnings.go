@@ -166,7 +166,7 @@ func (r *Reporter) AdviseOnGain(s job.Status) {
 	}
 	r.advised = true
 	if why := consensus.NoGain(r.Options); why != "" {
-		notice.News.Sayf(r.Say, "advice", "more peers do not shorten this run, because %s: use recipe auto", why)
+		notice.News.Sayf(r.Say, "advice", "more peers do not shorten this run, because %s: set train.recipe=auto", why)
 	} else if !s.Follows && r.hold == "" {
 		notice.News.Sayf(r.Say, "advice", "this loop runs its own schedule, so more peers do not shorten the run: "+
 			"write it as `for step in starling.steps(T)`")

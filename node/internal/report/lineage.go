@@ -29,7 +29,7 @@ func (r *Reporter) Met(e consensus.Met) {
 	case e.Own.Untracked && e.Theirs.Untracked && e.Own.ID != e.Theirs.ID && e.Verdict != protocol.Unrelated:
 		found += ", in a run that an earlier release began"
 	case e.Own.ID != e.Theirs.ID:
-		found += fmt.Sprintf(", in models that began apart (lineage %08x, here %08x)", e.Theirs.ID>>32, e.Own.ID>>32)
+		found += fmt.Sprintf(", in models that began apart (origin %08x, here %08x)", e.Theirs.ID>>32, e.Own.ID>>32)
 	case e.Own.Solitary && e.Theirs.Solitary:
 		found += ", mostly without each other"
 	}

@@ -53,7 +53,7 @@ func TestFetchWithoutDonorIsNotReportedAsTraining(t *testing.T) {
 	r.Fetching(consensus.Fetched{From: "b", Done: 9, Of: 32}, 0, 0)
 	r.fetch.printed = time.Time{}
 	r.Tick(Status{})
-	if said != "fetching   waiting for another donor after 9 of 32 fragments; start a peer that has the model (W141)" {
+	if said != "fetching   waiting for the model after 9 of 32 parts; start a peer that has it (W141)" {
 		t.Errorf("printed %q", said)
 	}
 	want := said

@@ -70,7 +70,7 @@ func describeAccess(a config.Access, fingerprint string) string {
 
 // Diverged prints how to recover from a run that diverged.
 func (r *Reporter) Diverged(err error) {
-	notice.Rollback.Sayf(r.Say, "", "%v; this peer stopped publishing so that it does not spread", err)
+	notice.Rollback.Sayf(r.Say, "", "%v; this peer stopped sending its model so that it does not spread", err)
 	remedy := "a lower train.lr, as in --set train.lr=" + observe.Figure(r.Agent.Train.LR/10, 2)
 	if r.Task == nil {
 		remedy = "a lower learning rate in the trainer, or clipped gradients"

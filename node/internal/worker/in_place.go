@@ -258,7 +258,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring)
 		if err != nil && !p.trainer.Gone() {
 			notice.Storage.Sayf(p.say, "warning",
-				"cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
+				"cannot keep training close to the common model: %v; check the space in checkpoint.dir", err)
 		}
 	}
 	return r

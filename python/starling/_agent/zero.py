@@ -44,7 +44,7 @@ def _check_rank(saved: tuple[int, int], own: tuple[int, int]) -> None:
     if saved[1] != own[1]:
         raise ValueError(f"it was divided among {saved[1]} ranks")
     if saved != own:
-        raise ValueError(f"rank {own[0]} had not closed the mesh when it was saved")
+        raise ValueError(f"rank {own[0]} had not called mesh.close() when it was saved")
 
 
 class Partition:

@@ -76,7 +76,7 @@ def _edits(optimizer: Any, calls: list[source.Call]) -> Iterator[str]:
     yield f"{place} above it, add:  import starling; starling.wrap({name}, {model})"
     numbers = source.range_of(outer)
     if numbers is None or len(numbers.args) > 2:
-        yield f"{place} to finish sooner, loop over starling.steps(total) or starling.epochs(total, loader)"
+        yield f"{place} to finish sooner, loop over starling.steps(n) or starling.epochs(n, loader)"
         return
     bounds = ", ".join(map(ast.unparse, numbers.args))
     loader = _loader_of(*loops[0]) if len(loops) > 1 else None

@@ -1,7 +1,7 @@
 """Makes the parameter copies of an optimizer follow mixes.
 
 Lookahead, schedule-free optimizers and those with master weights compute the next parameters from a copy, which would
-undo every mix. They have no common interface, so copies are recognised by their values. Module masters has
+undo averaging. They have no common interface, so copies are recognised by their values. Module masters has
 those of DeepSpeed.
 """
 
@@ -48,7 +48,7 @@ class Copies:
         if zero.is_deepspeed(optimizer):
             return self.masters.add(name, optimizer)
         if "ftrl" in type(optimizer).__name__.lower():
-            why = "FTRL computes the parameters from its own sums, which would undo every mix: use Adagrad"
+            why = "FTRL computes the parameters from its own sums, which would undo averaging: use Adagrad"
             raise Refused("model", why)
         foreign = any(id(p) not in self._parameters and p.requires_grad for p in _trained(optimizer))
         if foreign or not _is_pytorchs(optimizer):
@@ -136,7 +136,7 @@ class Copies:
                 raise Refused(
                     "model",
                     f"the {name} trains copies of the parameters in an order that starling cannot follow, which would "
-                    "undo every mix: create them in the order of model.parameters(), or use torch.autocast",
+                    "undo averaging: create them in the order of model.parameters(), or use torch.autocast",
                 )
             if unmatched:
                 self._unrelated.add(name)

@@ -72,8 +72,8 @@ class Lasting:
             return
         name, most, self._probes = undone[0].name, 2 * len(undone) > len(self._probes), []
         if most and (optimized or undone[0].parameter.grad is not None):
-            raise Refused("model", f'each step overwrites the mix of "{name}", so this peer trains alone: {WAY}')
-        log.warning('each step overwrites the mix of "%s", which is therefore not averaged: %s', name, WAY)
+            raise Refused("model", f'each step overwrites the average of "{name}", so this peer trains alone: {WAY}')
+        log.warning('each step overwrites the average of "%s", so each peer keeps its own: %s', name, WAY)
 
 
 class _Probe:

@@ -46,7 +46,7 @@ class Masters:
         else:
             raise Refused(
                 "model",
-                f"starling cannot update the master weights of DeepSpeed's {kind}, which would undo every mix: use "
+                f"starling cannot update the master weights of DeepSpeed's {kind}, which would undo averaging: use "
                 "ZeRO stage 0, 1 or 2, without zenflow",
             )
 
@@ -93,7 +93,7 @@ def _follow(parameter: Any, master: Any) -> None:
 def _out_of_order() -> Refused:
     return Refused(
         "model",
-        "DeepSpeed keeps master weights of this model, which would undo every mix: after deepspeed.initialize or "
+        "DeepSpeed keeps master weights of this model, which would undo averaging: after deepspeed.initialize or "
         "Accelerator.prepare, call mesh = starling.session(model) and mesh.state.add(optimizer=optimizer) with the "
         "optimizer that it returns, and then mesh.step() after each step",
     )

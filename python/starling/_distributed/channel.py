@@ -122,7 +122,7 @@ def _attendance() -> Iterator[None]:
         with suppress(RuntimeError):  # the store may have ended with rank 0
             missing = [other for other in range(ranks) if number and store.add(f"starling {other}", 0) < number]
         if missing:
-            raise RankLost(f"rank {missing[0]} has not joined the mesh: call starling at all ranks ({error})") from None
+            raise RankLost(f"rank {missing[0]} has not joined the run: call starling at all ranks ({error})") from None
         raise
 
 

@@ -129,7 +129,7 @@ class Follower:
         """Disconnect, and end the thread."""
         self._channel.close()
         self._handover.close()
-        self._fail(RankLost("this rank has left its mesh"))
+        self._fail(RankLost("this rank has left the run"))
         self._thread.join(GRACE)  # it may be waiting for a blocked device
 
     def _serve(self) -> None:

@@ -107,7 +107,7 @@ class Remote:
 
     def _check_readable(self) -> None:
         if self.blocked:
-            raise RankLost(f"rank {self.rank} has not closed the mesh, and its device may be in a collective")
+            raise RankLost(f"rank {self.rank} has not called mesh.close(), and its device may be in a collective")
 
     def _section(self, digest: str, size: int) -> Stream:
         def chunks() -> Iterator[Any]:

@@ -10,7 +10,7 @@ from .hook import Hook
 
 ITER = Hook(
     "end the loop over this loader at the end of the run's epoch",
-    "the loop does not follow the run's clock, so pass a DataLoader, or use starling.steps",
+    "the loop does not finish sooner, so pass a DataLoader, or use starling.steps",
 )
 
 

@@ -13,7 +13,7 @@ RESTART = Hook(
 )
 MINIMUM = Hook("lift min_epochs and min_steps", "Lightning trains alone until it reaches them")
 PROGRESS = Hook("record the interrupted epoch as unfinished", "ckpt_path resumes with the next epoch")
-COUNTERS = Hook("move Lightning's counters of steps and epochs", "this peer does not follow the run's clock")
+COUNTERS = Hook("move Lightning's counters of steps and epochs", "this peer does not finish sooner")
 
 
 def restart_epoch(trainer: Any) -> None:

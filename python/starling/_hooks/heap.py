@@ -15,7 +15,7 @@ DATASETS = Hook(
 PREPROCESSORS = Hook("find the script's tokenizer", "exports lack it, so call its save_pretrained in the script")
 TRAINING = Hook(
     "find the script's optimizers and schedulers",
-    "the schedule does not follow the run's clock, so compute the learning rate from the step number",
+    "the schedule misses skipped steps, so compute the learning rate from the step number",
 )
 
 

@@ -14,9 +14,9 @@ from .hook import Hook
 
 STACK = Hook(
     "find the data of Keras's fit",
-    "peers may draw equal batches, and fit takes all its steps without the run's clock, so shuffle the data yourself",
+    "peers may draw equal batches, and fit takes all its steps, so shuffle the data yourself",
 )
-CLOCK = Hook("move the epochs and the learning rate of Keras's fit", "it takes all its steps, without the run's clock")
+CLOCK = Hook("move the epochs and the learning rate of Keras's fit", "it takes all its steps")
 
 
 class Fit(NamedTuple):

@@ -11,7 +11,7 @@ from .hook import Hook
 
 PATCH = Hook(
     "patch a library for starling run",
-    "its trainer may not attach, or all peers may publish; add MeshCallback, and test starling.speaks() before uploads",
+    "its trainer may not attach, or all peers may upload; add MeshCallback, and test starling.speaks() before uploads",
 )
 
 

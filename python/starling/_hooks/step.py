@@ -13,7 +13,7 @@ from typing import Any
 
 from .hook import Hook
 
-STEP = Hook("replace optimizer.step", "this peer mixes only if the script calls optimizer.mesh.step() after each step")
+STEP = Hook("replace optimizer.step", "the script must call optimizer.mesh.step() after each step")
 
 
 def replace(optimizer: Any, before: Callable[[Any], bool], after: Callable[[Any, Any], None]) -> None:

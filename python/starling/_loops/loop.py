@@ -172,7 +172,7 @@ class Loop:
         if self._unseen > MAX_UNSEEN:  # as when a CUDA graph is replayed: the gain must then scale the change itself
             self._rates = None
         if steps and not self._entered:
-            log.warning("this loop does not follow the run's clock: give starling.epochs the loader that it reads")
+            log.warning("this loop will not finish sooner: give starling.epochs the loader that it reads")
             self.bypassed = True
             self.close()
         elif steps:

@@ -97,7 +97,7 @@ def _joined() -> Mesh | None:
             mesh.session.unregistered.restore_early()
         return mesh
     if own_agent.requested():
-        log.warning("this loop does not follow the run's clock: call starling.wrap or starling.session before it")
+        log.warning("this loop will not finish sooner: call starling.wrap or starling.session before it")
     return None
 
 

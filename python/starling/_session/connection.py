@@ -310,7 +310,7 @@ class Connection:
             self.session.after_turn(self.listen(link))
         except (Refused, OSError) as error:
             self.session.result.path = ""
-            log.warning("the model did not receive the final average: %s", error)
+            log.warning("the script did not receive the final model: %s", error)
             if isinstance(error, OSError):
                 raise
 

@@ -60,6 +60,6 @@ class Reader:
             except OSError:
                 pass  # either side has closed the connection
             except Exception as error:  # noqa: BLE001 (the script may have moved or freed a tensor)
-                log.warning("the model cannot be read during a step, so exchanges now take longer: %s", error)
+                log.warning("the model cannot be read during a step, so averaging now takes longer: %s", error)
             finally:
                 self._shut_down()

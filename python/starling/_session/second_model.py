@@ -71,8 +71,8 @@ class Succession:
         if step and not self._warned:
             self._warned = True
             log.warning(
-                "the script has reinitialised or replaced its weights after step %d, but other peers mix the earlier "
-                "model back in; for an independent fold or trial, use starling exec --fresh --run NAME",
+                "the script has reinitialised or replaced its weights after step %d, but other peers bring the earlier "
+                "model back; for an independent fold or trial, use starling exec --fresh --run NAME",
                 step,
             )
 
@@ -84,8 +84,8 @@ class Succession:
             log.warning("the run's weights replace those that the script loaded: load them after joining instead")
         elif self.edited:
             log.warning(
-                "the script changed its weights since the last session and keeps them, but other peers may still mix "
-                "the earlier model in; for an independent fold or trial, use starling exec --fresh --run NAME"
+                "the script changed its weights since it last trained and keeps them, but other peers may still bring "
+                "the earlier model back; for an independent fold or trial, use starling exec --fresh --run NAME"
             )
             kept = Values(self._mesh.model)
         yield

@@ -42,7 +42,7 @@ class Overwrites:
         while self._steps == OVERWRITES and self._names:
             name = self._names.popitem()[1]
             log.warning(
-                'each step overwrites the buffer "%s", as in a queue of samples, but peers exchange and average it: '
+                'each step overwrites the buffer "%s", as in a queue of samples, but peers average it: '
                 'pass policies={"%s": "keep"} on all peers, and start anew with --fresh', name, name,
             )  # fmt: skip
 

@@ -25,12 +25,12 @@ def check(optimizer: Any, model: Any) -> None:
     if others == trained:
         raise ValueError(
             "the optimizer has no parameter of this model: make it from model.parameters(). If it trains master "
-            "weights, which would overwrite every mix, use starling.session and mesh.state.add(optimizer=optimizer)"
+            "weights, which would undo averaging, use starling.session and mesh.state.add(optimizer=optimizer)"
         )
     if others:
         what = "1 tensor that is" if len(others) == 1 else f"{len(others)} tensors that are"
         log.warning(
-            "the optimizer trains %s not in the model, and other peers never learn of it: to exchange it too, give "
+            "the optimizer trains %s not in the model, and other peers never learn of it: to average it too, give "
             "starling one torch.nn.Module with all",
             what,
         )

@@ -316,10 +316,10 @@ def refusal(case):
     [
         ("zero3", "ZeRO-3 partitions.*stage 0, 1 or 2"),
         ("experts", "expert parallelism.*stage 0, 1 or 2"),
-        ("zenflow", "would undo every mix.*without zenflow"),
-        ("unregistered", r"would undo every mix.*mesh\.state\.add"),
-        ("joined before", r"would undo every mix: after deepspeed\.initialize"),
-        ("wrapped before", r"would undo every mix: after deepspeed\.initialize"),
+        ("zenflow", "would undo averaging.*without zenflow"),
+        ("unregistered", r"would undo averaging.*mesh\.state\.add"),
+        ("joined before", r"would undo averaging: after deepspeed\.initialize"),
+        ("wrapped before", r"would undo averaging: after deepspeed\.initialize"),
     ],
 )
 def test_what_cannot_follow_is_refused(tmp_path, monkeypatch, case, message):

@@ -86,12 +86,12 @@ func sourceDir() string {
 }
 
 func (l *Launcher) compile(ctx context.Context, source, arch, file string) error {
-	l.Say("compiling", "the agent for linux/%s from %s", arch, source)
+	l.Say("compiling", "starling for linux/%s from %s", arch, source)
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w", "-o", file)
 	cmd.Dir = source
 	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+arch, "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("compile its agent: %w: %s: install a wheel, or use --agent", err,
+		return fmt.Errorf("compile starling for it: %w: %s: install a wheel, or use --agent", err,
 			subprocess.LastLines(string(out), 1))
 	}
 	return nil

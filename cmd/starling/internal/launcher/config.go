@@ -89,7 +89,7 @@ func (r *Run) checkSettings() error {
 	for _, pair := range r.Set {
 		key, _, _ := strings.Cut(pair, "=")
 		if slices.ContainsFunc(managed, func(own string) bool { return strings.HasPrefix(own+".", key+".") }) {
-			return fmt.Errorf("--set %s: the launcher sets this key or one below it: leave it out", key)
+			return fmt.Errorf("--set %s: starling run sets this key or one below it: leave it out", key)
 		}
 	}
 	for _, p := range r.Peers {

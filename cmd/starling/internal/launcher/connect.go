@@ -119,7 +119,7 @@ func (s *startup) connectHost(ctx context.Context, group []*member) {
 			m.err = m.cause(m.err)
 		}
 		if m.err == nil && m.machine.Version != build.Version {
-			m.err = fmt.Errorf("the agent from --agent has version %s: give one of %s", m.machine.Version, build.Version)
+			m.err = fmt.Errorf("the program from --agent has version %s: give one of %s", m.machine.Version, build.Version)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func ExpandHosts(list string, h Host) (hosts []Host, err error) {
 	return hosts, nil
 }
 
-var errTooMany = fmt.Errorf("a run of the launcher has at most %d peers: invite the others", MaxPeers)
+var errTooMany = fmt.Errorf("starling run starts at most %d peers: invite the others", MaxPeers)
 
 // expandRange replaces the first pair of brackets with each of its numbers. It returns nil if there is none.
 func expandRange(text string) (expanded []string, err error) {

@@ -271,7 +271,7 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		return f.leaveRunning(fmt.Sprintf("the run has waited %s for the %d peers of train.min_peers", longLimit,
 			f.waiting.minPeers), "start the missing peers, or stop the run and lower train.min_peers")
 	case f.waiting.holdup == hanging:
-		return f.leaveRunning(fmt.Sprintf("the launcher has seen no step for %s", longLimit),
+		return f.leaveRunning(fmt.Sprintf("no peer has finished a step for %s", longLimit),
 			"if the script hangs, stop the run and set worker.timeout")
 	case count(views, host.Failed) > 0 && r.DeclaresLoss():
 		return fmt.Errorf("%w\na run with --loss cannot resume: --fresh begins anew", Failure(views))

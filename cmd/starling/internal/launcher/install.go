@@ -92,7 +92,7 @@ func (l *Launcher) provideAgent(
 		if slices.Contains(found["starling-agent"], program) {
 			return program, nil
 		}
-		l.Say("copying", "the agent to %s", h.Destination)
+		l.Say("copying", "starling to %s", h.Destination)
 		return program, r.upload(ctx, h.Destination, a, program)
 	}
 	own, version := strings.Join(found["starling-own"], ""), strings.Join(found["starling-version"], "")
@@ -102,11 +102,11 @@ func (l *Launcher) provideAgent(
 		}
 		return own, nil
 	}
-	problem := fmt.Sprintf("its system is %q, and this agent is for %s/%s", system, runtime.GOOS, runtime.GOARCH)
+	problem := fmt.Sprintf("its system is %q, and this program is for %s/%s", system, runtime.GOOS, runtime.GOARCH)
 	if own != "" {
 		problem += fmt.Sprintf("; its own %s is %q", own, version)
 	}
-	return "", fmt.Errorf("%s: install starling-mesh %s there, or pass the agent for that system with --agent",
+	return "", fmt.Errorf("%s: install starling-mesh %s there, or pass the program for that system with --agent",
 		problem, build.Version)
 }
 

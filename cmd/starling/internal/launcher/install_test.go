@@ -64,7 +64,7 @@ while read -r request; do echo '{"body": {"version": "9.9.9"}}'; done
 `)
 	peers, _ := AddPeers(nil, []Host{{Destination: "pi"}})
 	_, err = l.Start(t.Context(), Settings{Command: []string{"x"}, Agents: []string{file}, Peers: peers}, Auto)
-	if err == nil || !strings.Contains(err.Error(), "pi: the agent from --agent has version 9.9.9") {
+	if err == nil || !strings.Contains(err.Error(), "pi: the program from --agent has version 9.9.9") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func (s *startup) describePaths(ctx context.Context, all []*pair) {
 	}
 	for _, group := range byHost(s.all) {
 		if relay := group[0].Destination; isOnlyRelay(all, relay) {
-			s.Say("warning", "some hosts reach each other only through %s; if it dies, they need an attached launcher", relay)
+			s.Say("warning", "some hosts reach each other only through %s; if it dies, this command must stay open", relay)
 		}
 	}
 }

@@ -89,9 +89,9 @@ var failures = []struct{ text, problem, next string }{
 	},
 	{"No space left", "its disk is full", host.DiskAdvice},
 	{"quota exceeded", "its disk is full", host.DiskAdvice},
-	{"GLIBC_", "its C library is too old for this agent", "install the wheel, whose agent is static"},
-	{"Permission denied", "the agent cannot be written or run there", "choose another folder with --dir"},
-	{"Read-only file system", "the agent cannot be written there", "choose another folder with --dir"},
+	{"GLIBC_", "its C library is too old for this build of starling", "install the wheel, whose program is static"},
+	{"Permission denied", "starling cannot be written or run there", "choose another folder with --dir"},
+	{"Read-only file system", "starling cannot be written there", "choose another folder with --dir"},
 }
 
 // A prompt may avoid these two failures.

@@ -126,7 +126,7 @@ func TestWhatChangesALimit(t *testing.T) {
 func TestTheLauncherLeavesARunThatCannotContinue(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ kinds, minPeers, want string }{
-		{"hung+failed+frozen", "3", "no step for 10m0s: 0 (stalled), 2 (busy)"},
+		{"hung+failed+frozen", "3", "no peer has finished a step for 10m0s: 0 (stalled), 2 (busy)"},
 		{"ready+dead", "2", "the 2 peers of train.min_peers: 0 (waiting for peers), 1 (interrupted)"},
 		{"ready+down", "2", "1 (unreachable)"},
 		{"ready+ready", "3", "the 3 peers of train.min_peers"},

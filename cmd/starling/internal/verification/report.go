@@ -142,7 +142,7 @@ func limitOf(shared []Record, step float64) string {
 	case max(exchange, repeated) < small:
 		return fmt.Sprintf("the model's passes, which take %s of a step at %s", percent(1-exchange-repeated), last.Peer)
 	case exchange > repeated:
-		return fmt.Sprintf("the exchange of gradients, which takes %s of a step; larger batches or faster links help",
+		return fmt.Sprintf("sending the gradients, which takes %s of a step; larger batches or faster links help",
 			percent(exchange))
 	}
 	return fmt.Sprintf("what each peer repeats, such as loading data and the optimizer's step, which takes %s of a step",

@@ -50,7 +50,7 @@ func TestTheLimitIsTheLargestPartBesidesTheModel(t *testing.T) {
 	for want, shared := range map[string][]Record{
 		"2.00x on 2 peers: a step takes 1 s, and 2 s alone": {timed(1, 0, 0), timed(1, 0, 0)},
 		"the model's passes, which take 90 %":               {timed(1, 0.9, 0), timed(1, 0.2, 0.7)},
-		"the exchange of gradients, which takes 50 %":       {timed(1, 0.4, 0.5), timed(1, 0.4, 0.5)},
+		"sending the gradients, which takes 50 %":           {timed(1, 0.4, 0.5), timed(1, 0.4, 0.5)},
 		"optimizer's step, which takes 60 %":                {timed(1, 0.3, 0.1), timed(1, 0.3, 0.1)},
 		"too few steps":                                     {{}, {}},
 	} {

@@ -50,7 +50,7 @@ class Variables(Model):
         if [t[:3] for t in self.tensors] == [t[:3] for t in other.tensors] and self.tensors != other.tensors:
             raise Refused(
                 "model",
-                "layers were frozen or unfrozen since the first fit, but a run always exchanges the same tensors: pass "
+                "layers were frozen or unfrozen since the first fit, but a run always averages the same tensors: pass "
                 'MeshCallback(policies={"*": "average"}) to each fit, and start anew with --fresh',
             )
 

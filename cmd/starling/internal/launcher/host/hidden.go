@@ -43,7 +43,7 @@ var hiders = []struct {
 	{regexp.MustCompile(`^\s*sudo\s`), "drops the variables: leave out sudo, and log in as that user"},
 	{
 		regexp.MustCompile(`\b(docker|podman)\s+(compose\s+|container\s+)?(run|exec)\s`),
-		"runs in a container, which cannot reach the agent: run sshd in the container, and name that as the host",
+		"runs in a container, which cannot reach Starling: run sshd in the container, and name that as the host",
 	},
 }
 
@@ -65,7 +65,7 @@ func checkVisible(dir string, command []string) (notes []string, err error) {
 	case len(s.hidden) == 0:
 		return nil, nil
 	case s.visible > 0 || s.isEdited:
-		return []string{"a trainer may not find the agent, because " + s.hidden[0]}, nil
+		return []string{"a trainer may not find Starling, because " + s.hidden[0]}, nil
 	}
 	return nil, errors.New("every host would train alone, because " + s.hidden[0])
 }

@@ -123,7 +123,7 @@ func (s *server) startKeeper(ctx context.Context, flags ...string) error {
 		case err := <-exited:
 			if err != nil {
 				tail, _ := subprocess.ReadTail(dir.path(outputFile)) // the error is reported without it
-				return fmt.Errorf("the keeper has failed: %w: %s", err, subprocess.LastLines(tail, 1))
+				return fmt.Errorf("cannot start the peer: %w: %s", err, subprocess.LastLines(tail, 1))
 			}
 			return nil
 		case <-ctx.Done():

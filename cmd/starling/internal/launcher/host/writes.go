@@ -120,8 +120,8 @@ func (p Place) newFiles(name string) (d Delivery) {
 func (s *server) collectOutside(name string) (Delivery, error) {
 	name = filepath.Clean(name)
 	if !slices.ContainsFunc(s.place.outside(s.place.writes()), func(r Result) bool { return r.Path == name }) {
-		return Delivery{}, fmt.Errorf("%s is not inside the script's folder: give a relative path, or one that the "+
-			"launcher has named", name)
+		return Delivery{}, fmt.Errorf("%s is not inside the script's folder: give a relative path, or one that "+
+			"starling run has named", name)
 	}
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(resolved(s.workDir()), name)
