@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/internal/notice"
@@ -32,13 +33,15 @@ type scriptLimits struct {
 	missed   uint64
 }
 
-// Limits is called for each block. Once the peer has averaged with others, it prints why the script allows no gain.
+// Limits is called for each block. Once the peers average their models, it prints why the script allows no gain. Peers
+// that share batches need none.
 func (r *Reporter) Limits(block worker.Result) {
 	r.hold = cmp.Or(block.Hold, r.hold)
 	r.missed = cmp.Or(block.Missed, r.missed)
 	r.seen = cmp.Or(block.Seen, r.seen)
 	noGain := block.Course.MaxGain == 1
-	if r.averaged && noGain && r.hold != r.saidHold {
+	usesGain := r.averaged && r.usage.averaged > 0 && !r.usage.isShared()
+	if usesGain && noGain && r.hold != r.saidHold {
 		notice.News.Sayf(r.Say, "limit", "%s", r.hold)
 		r.saidHold = r.hold
 	}
@@ -56,8 +59,11 @@ func (r *Reporter) printSamples(s job.Status) {
 	case trained >= c.Samples:
 		notice.Summary.Sayf(r.Say, "samples", "all %d were trained", c.Samples)
 	default:
-		notice.Summary.Sayf(r.Say, "samples",
-			"at least %d of %d were trained (%d %%)", trained, c.Samples, 100*trained/c.Samples)
+		text := fmt.Sprintf("at least %d of %d were trained (%d %%)", trained, c.Samples, 100*trained/c.Samples)
+		if r.usage.sharedAll() { // the script itself reads no more
+			text += ", as on one machine"
+		}
+		notice.Summary.Sayf(r.Say, "samples", "%s", text)
 	}
 }
 

@@ -63,6 +63,9 @@ func (u *usage) count(last summing.Report, hasAveraged bool) {
 // isShared reports whether the last batch was.
 func (u *usage) isShared() bool { return u.bits() > 0 }
 
+// sharedAll reports whether the peers have shared batches, and have never averaged their models instead.
+func (u *usage) sharedAll() bool { return u.shared > 0 && u.averaged == 0 }
+
 func (u *usage) bits() gradient.Bits {
 	if len(u.recent) == 0 {
 		return 0

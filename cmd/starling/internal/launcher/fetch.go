@@ -186,7 +186,7 @@ func caveat(v, from View, peers int) string {
 		return fmt.Sprintf("%s has not finished, and still runs (%s): %s waits for it, and %s ends it", name, v.Activity(),
 			hint.Command("run", "attach"), hint.Command("run", "stop"))
 	case v.Phase != host.Finished:
-		return name + " has not finished, so its data count only until it left"
+		return name + " has not finished, so the run has ended without it"
 	case v.Error != "" && from.Error == "":
 		return fmt.Sprintf("the script of %s has failed after its training, which the result does not depend on: %s "+
 			"prints the error", name, hint.Command("run", "logs", name))
@@ -195,7 +195,7 @@ func caveat(v, from View, peers int) string {
 	case from.Role.Agreed == peers: // each script has changed the agreed model, as to its best one
 		return ""
 	case !v.Complete():
-		return fmt.Sprintf("%s has ended with %d of the run's steps left, so its data count only until then: %s prints "+
+		return fmt.Sprintf("%s has ended with %d of the run's steps left, so the run has ended without it: %s prints "+
 			"its output", name, v.StepsLeft, hint.Command("run", "logs", name))
 	}
 	return fmt.Sprintf("%s has finished with a different model: %s exports it", name, hint.Command("run", "fetch", name))
