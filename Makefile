@@ -7,6 +7,7 @@ BENCHTIME ?= 1s
 SEEDS     ?= 1000
 FIRST     ?= 1
 SOAK      ?= 1h
+SEED      ?= 0
 UPLOT     ?= 1.6.32
 SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 RELEASE   ?= bin/release
@@ -111,6 +112,13 @@ campaign: build ## simulate SEEDS (1000) random jobs with faults, from seed FIRS
 .PHONY: soak
 soak: build ## inject faults into 16 processes for SOAK (1h)
 	bin/starling testnet run testnet/soak.yaml --set train.stop.time=$(SOAK)
+
+.PHONY: launcher-soak
+launcher-soak: ## train an unedited script over ssh with faults for SOAK (1h), from SEED (needs Linux and root)
+	mkdir -p runs
+	PYTHON=$$($(PYTHON) -c 'import sys; print(sys.executable)') \
+	  $(GO) test -tags netns -v -count 1 -timeout 0 -artifacts -outputdir $(CURDIR)/runs \
+	  -run 'TestSoak$$' ./internal/test/netlab -soak $(SOAK) -soak.seed $(SEED)
 
 .PHONY: compare
 compare: ## update the recipe comparison in docs/lab/RECIPE-BENCHMARKS.md (about eight minutes; resumable)

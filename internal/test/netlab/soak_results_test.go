@@ -1,0 +1,135 @@
+//go:build linux && netns
+
+package netlab
+
+import (
+	encoding "encoding/binary"
+	"encoding/json"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// Peers may round a gradient to 8 bits, and its sum again, with an error of 3 % each time.
+const (
+	tallyTolerance   = 0.1
+	networkTolerance = 0.03
+)
+
+// checkResults compares the output folder of finetune.py with that of the same script alone.
+func checkResults(t *testing.T, dir, alone string) {
+	t.Helper()
+	if got, want := listFiles(t, dir), listFiles(t, alone); !slices.Equal(got, want) {
+		t.Errorf("the run has delivered %q, want %q", got, want)
+	}
+	got, want := readTensors(t, dir), readTensors(t, alone)
+	checkTally(t, got["tally"], len(want["tally"]))
+	delete(want, "tally")
+	var distance, length float64
+	for name, values := range want {
+		if len(got[name]) != len(values) {
+			t.Fatalf("the tensor %s has %d values, want %d", name, len(got[name]), len(values))
+		}
+		for i, v := range values {
+			distance, length = math.Hypot(distance, float64(got[name][i]-v)), math.Hypot(length, float64(v))
+		}
+	}
+	t.Logf("the network differs from the lone script's by %.2g of its length", distance/length)
+	if !(distance/length <= networkTolerance) {
+		t.Errorf("want a difference of at most %v", networkTolerance)
+	}
+	checkHistory(t, readHistory(t, dir), readHistory(t, alone))
+}
+
+func checkTally(t *testing.T, tally []float32, samples int) {
+	t.Helper()
+	var wrong []float32
+	for _, times := range tally {
+		if !(math.Abs(float64(times)-1) <= tallyTolerance) {
+			wrong = append(wrong, times)
+		}
+	}
+	if len(tally) != samples || len(wrong) > 0 {
+		t.Errorf("%d of %d samples were not trained once, but for example %v times; want %d samples",
+			len(wrong), len(tally), wrong[:min(len(wrong), 32)], samples)
+		return
+	}
+	t.Logf("the tallies of all %d samples are between %v and %v", samples, slices.Min(tally), slices.Max(tally))
+}
+
+// An entry is a line of the Trainer's log.
+type entry struct {
+	Step     int
+	Loss     float64
+	EvalLoss float64 `json:"eval_loss"`
+}
+
+func checkHistory(t *testing.T, got, want []entry) {
+	t.Helper()
+	worst := 0.0
+	for i, w := range want {
+		if i >= len(got) || got[i].Step != w.Step {
+			t.Errorf("the Trainer's log has %d entries, want %d; it differs from entry %d on: %+v", len(got), len(want), i, w)
+			return
+		}
+		worst = max(worst, math.Abs(got[i].Loss-w.Loss), math.Abs(got[i].EvalLoss-w.EvalLoss))
+	}
+	t.Logf("the %d entries of the Trainer's log differ from the lone script's by at most %.2g", len(want), worst)
+	if len(got) != len(want) || !(worst <= networkTolerance) {
+		t.Errorf("the log has %d entries; want %d that differ by at most %v", len(got), len(want), networkTolerance)
+	}
+}
+
+func readHistory(t *testing.T, dir string) []entry {
+	t.Helper()
+	var state struct {
+		History []entry `json:"log_history"`
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "trainer_state.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(text, &state); err != nil {
+		t.Fatal(err)
+	}
+	return state.History
+}
+
+func listFiles(t *testing.T, dir string) (names []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
+		names = append(names, name)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names
+}
+
+// readTensors reads a folder's model.safetensors, whose tensors are float32.
+func readTensors(t *testing.T, dir string) map[string][]float32 {
+	t.Helper()
+	file, err := os.ReadFile(filepath.Join(dir, "model.safetensors"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	end := 8 + encoding.LittleEndian.Uint64(file)
+	var header map[string]struct {
+		Offsets [2]uint64 `json:"data_offsets"`
+	}
+	if err := json.Unmarshal(file[8:end], &header); err != nil {
+		t.Fatal(err)
+	}
+	tensors := map[string][]float32{}
+	for name, tensor := range header {
+		tensors[name] = make([]float32, (tensor.Offsets[1]-tensor.Offsets[0])/4)
+		if _, err := encoding.Decode(file[end+tensor.Offsets[0]:], encoding.LittleEndian, tensors[name]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return tensors
+}
