@@ -31,7 +31,7 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 		n.counters.addEffect(consensus.Mixed{Suspects: []consensus.Peer{"b"}})
 		advise()
 	}
-	for _, want := range []string{"the weights of lab-2", "train.robust: nna and train.attackers: 1", "multiply it by 2,"} {
+	for _, want := range []string{"weights of lab-2", "train.robust: nna and train.attackers: 1", "multiply it by 2,"} {
 		if strings.Count(s.text(), want) != 1 {
 			t.Errorf("want %q once in %q", want, s.text())
 		}
