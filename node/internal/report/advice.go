@@ -53,7 +53,7 @@ func (r *Reporter) checkRetention(s Status) {
 		text = "training alone, close to the common model so as not to forget the data of the others; " + remedy
 	case s.Anchored:
 		text = "some peers have left; training stays close to the common model so as not to forget their data"
-	case s.Partners == 0 && s.Training == 0 && len(r.sharers) > 0 && s.Steps > 0:
+	case s.Partners == 0 && s.Training == 0 && len(r.sharers) > 0 && r.ownSteps > 0:
 		text = "training alone, on this peer's data only; " + remedy
 	}
 	if text != "" && s.Shared != "" && s.Partners == 0 {

@@ -14,6 +14,7 @@ func TestOnlyNeighboursWithTheSameModelAreMissed(t *testing.T) {
 	t.Parallel()
 	for _, verdict := range []protocol.Verdict{protocol.Take, protocol.Give, protocol.Unrelated} {
 		r, out := newReporter(0)
+		r.Block(worker.Result{Trained: consensus.Trained{Steps: 1}})
 		r.LinkUp(gossip.Up{Peer: "b"})
 		r.Met(consensus.Met{Peer: "b", Verdict: verdict})
 		if r.checkRetention(Status{Steps: 1}); strings.Contains(out.String(), "W120") {
@@ -76,7 +77,9 @@ func TestAPeerThatWaitsForItsFirstStepDoesNotTrainAlone(t *testing.T) {
 	t.Parallel()
 	r, out := newReporter(0)
 	r.LinkUp(gossip.Up{Peer: "b"})
-	if r.checkRetention(Status{}); strings.Contains(out.String(), "W120") {
-		t.Errorf("printed\n%s", out)
+	for _, resumed := range []uint64{0, 300} { // the steps of its checkpoint
+		if r.checkRetention(Status{Steps: resumed}); strings.Contains(out.String(), "W120") {
+			t.Errorf("at step %d, printed\n%s", resumed, out)
+		}
 	}
 }
