@@ -41,7 +41,8 @@ class Model(torch.nn.Module):
 
 class Progress(TrainerCallback):
     def on_log(self, args, state, control, **kwargs):
-        print("reached step", state.global_step, flush=True)
+        sys.stdout.write(f"reached step {state.global_step}\n")  # one write, so that no progress bar divides it
+        sys.stdout.flush()
 
 
 set_seed(1)
