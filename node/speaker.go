@@ -3,6 +3,7 @@ package node
 // This file connects package speaker to the script, the mesh and the end of the run.
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -107,8 +108,8 @@ func (l *loop) confirmSpeaker() {
 
 func (l *loop) elect(present []string) {
 	if previous := l.speaker.Elect(present); previous != "" {
-		notice.Takeover.Sayf(l.options.Say, "speaker",
-			"%s now speaks for the run, because %s is gone", l.config.Name, previous)
+		text := fmt.Sprintf("%s now speaks for the run, because %s is gone", l.config.Name, previous)
+		notice.Notice{Kind: notice.Takeover, Label: "speaker", Text: text, Term: l.speaker.Term()}.Say(l.options.Say)
 	}
 }
 

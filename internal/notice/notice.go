@@ -38,6 +38,8 @@ type Notice struct {
 	Text  string `json:"text"`
 	// Cause is the error of a script. The line omits it, because the script has printed it.
 	Cause string `json:"cause,omitempty"`
+	// Term orders the takeovers of different peers. The line omits it.
+	Term uint32 `json:"term,omitempty"`
 }
 
 // String returns the console line.

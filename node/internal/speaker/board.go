@@ -78,6 +78,13 @@ func (b *Board) Speaks() bool {
 	return b.claim.Name == b.self
 }
 
+// Term returns the number of takeovers that this peer knows of.
+func (b *Board) Term() uint32 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.claim.Term
+}
+
 // Elect takes the names of the other peers that are present. If this peer succeeds the speaker, it returns that one's
 // name, and otherwise "".
 func (b *Board) Elect(others []string) (previous string) {

@@ -83,6 +83,7 @@ type follower struct {
 	trained bool      // some peer has taken a step
 	busy    bool      // another command was changing the run at the last snapshot
 	settled time.Time // since when none is
+	term    uint32    // of the takeover that was printed last
 
 	// Only the goroutine of Follow uses these.
 	waiting  waitList

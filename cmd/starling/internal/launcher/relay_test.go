@@ -49,3 +49,23 @@ func TestTheAgentWarnsOfAStallAsTheLauncherExpects(t *testing.T) {
 		t.Errorf("the agent does not print %q (%v): change stallWarning too", stallWarning, err)
 	}
 }
+
+func TestTheLastTakeoverThatAttachPrintsIsTheLatest(t *testing.T) {
+	t.Parallel()
+	var said []string
+	f := &follower{views: []*View{{}, {}, {}}, Launcher: &Launcher{
+		Say: func(_, format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) },
+	}}
+	answer := func(peer int, text string, term uint32) {
+		w := &watcher{follower: f, view: f.views[peer]}
+		w.print(host.Status{Notices: []notice.Notice{{Kind: notice.Takeover, Text: text, Term: term}}})
+		w.view.Seen = true
+	}
+	answer(0, "a", 2)
+	answer(1, "b", 3)
+	answer(2, "c", 1)
+	answer(2, "c after all peers have restarted", 1)
+	if want := []string{"a", "b", "c after all peers have restarted"}; !slices.Equal(said, want) {
+		t.Errorf("got %q, want %q", said, want)
+	}
+}
