@@ -10,8 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/disk"
@@ -56,6 +58,7 @@ func Preserve(folder string) error {
 	if err != nil || len(results) == 0 {
 		return err
 	}
+	kept.dropRotated(Place{Dir: place.Dir, Run: filepath.Base(folder)})
 	slices.SortFunc(results, func(a, b Result) int { return cmp.Compare(a.Size, b.Size) })
 	room := int64(maxPreserved)
 	if free, ok := disk.Free(folder); ok {
@@ -77,6 +80,46 @@ func Preserve(folder string) error {
 		kept.Files = append(kept.Files, r)
 	}
 	return errors.Join(err, WriteJSON(dir.path(preservedFile), kept))
+}
+
+// trainerState is the file that marks a checkpoint of the Hugging Face Trainer.
+const trainerState = "trainer_state.json"
+
+// dropRotated deletes the copies of the checkpoints that a Trainer has removed one by one as it trained on, as under
+// save_total_limit. Otherwise each restart would keep a further set. A checkpoint that was the best stays, because the
+// restarted Trainer may not have known that.
+func (p *preserved) dropRotated(place Place) {
+	dir := place.runDir()
+	now, _ := dir.saved()
+	removed := map[string]bool{}
+	for _, r := range place.writes().cleared {
+		removed[r.Path] = !disk.Exists(filepath.Join(place.Dir, copyDir, r.Path))
+	}
+	var rotated []string // below the run's folder
+	best := map[string]bool{}
+	for _, r := range p.Files {
+		if path.Base(r.Path) != trainerState {
+			continue
+		}
+		var state struct {
+			Best string `json:"best_model_checkpoint"`
+		}
+		err := ReadJSON(dir.path(path.Join(r.Before, r.Path)), &state)
+		best[path.Base(state.Best)] = true
+		hasTrainedOn := now.Compare(p.Saved[r.Before]) > 0
+		if err == nil && hasTrainedOn && removed[path.Dir(r.Path)] {
+			rotated = append(rotated, path.Join(r.Before, path.Dir(r.Path)))
+		}
+	}
+	for _, folder := range rotated {
+		if best[path.Base(folder)] {
+			continue
+		}
+		_ = os.RemoveAll(dir.path(folder)) // what remains only takes space
+		p.Files = slices.DeleteFunc(p.Files, func(r Result) bool {
+			return strings.HasPrefix(path.Join(r.Before, r.Path), folder+"/")
+		})
+	}
 }
 
 func copyFile(to, from string, size int64) error {

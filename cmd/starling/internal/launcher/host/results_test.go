@@ -3,9 +3,11 @@ package host
 import (
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
@@ -39,6 +41,51 @@ func TestResultsIncludeWhatARestartHasReplaced(t *testing.T) {
 	})
 	if err != nil || string(content) != "23451" {
 		t.Errorf("got %q, %v", content, err)
+	}
+}
+
+func TestRestartsKeepOneSetOfRotatedCheckpoints(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		state, cleared string
+		steps          int // at the second restart; the first is at step 20
+		want           []string
+	}{
+		"rotated":     {`{}`, "checkpoint-10 checkpoint-20", 40, nil},
+		"best":        {`{"best_model_checkpoint": "o/checkpoint-10"}`, "checkpoint-10 checkpoint-20", 40, []string{"10"}},
+		"all cleared": {`{}`, ".", 40, []string{"10", "20"}},
+		"not trained": {`{}`, "checkpoint-10 checkpoint-20", 20, []string{"10", "20"}},
+	} {
+		client, place := connect(t)
+		dir, out := place.runDir(), filepath.Join(place.Dir, copyDir, "out")
+		copyFolder(t, client, t.TempDir())
+		restart := func(steps int) {
+			write(t, dir.path(CheckpointsDir), "ckpt-1/"+manifestFile, fmt.Sprintf(`{"steps": %d}`, steps))
+			if err := Preserve(string(dir)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(t, out, "checkpoint-10/"+trainerState, "{}", "checkpoint-20/"+trainerState, c.state)
+		restart(20)
+		noted := ""
+		for folder := range strings.FieldsSeq(c.cleared) {
+			noted += "clear " + path.Join("out", folder) + "\x00"
+			if err := os.RemoveAll(filepath.Join(out, folder)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(t, string(dir), writesFile, noted)
+		write(t, out, "checkpoint-40/"+trainerState, "{}")
+		restart(c.steps)
+
+		var got []string
+		for _, r := range place.replaced() {
+			got = append(got, strings.TrimPrefix(path.Dir(r.Path), "out/checkpoint-"))
+		}
+		stored, _ := os.ReadDir(dir.path("before-restart-1/out"))
+		if slices.Sort(got); !slices.Equal(got, c.want) || len(stored) != len(c.want) {
+			t.Errorf("%s: the checkpoints %q come back and %v are stored, want %q", name, got, stored, c.want)
+		}
 	}
 }
 
