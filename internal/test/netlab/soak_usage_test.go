@@ -64,11 +64,15 @@ func residentMB(pid int) float64 {
 	return float64(resident*os.Getpagesize()) / 1e6
 }
 
-// diskMB returns the size of the files below some folders. A file with several links counts once.
-func diskMB(dirs ...string) (total float64) {
+// diskMB returns the size of the files below some folders, except in those with the name skip. A file with several
+// links counts once.
+func diskMB(skip string, dirs ...string) (total float64) {
 	seen := map[[2]uint64]bool{}
 	for _, dir := range dirs {
 		filepath.WalkDir(dir, func(name string, _ fs.DirEntry, _ error) error {
+			if filepath.Base(name) == skip {
+				return fs.SkipDir
+			}
 			var file syscall.Stat_t
 			if syscall.Lstat(name, &file) == nil && !seen[[2]uint64{file.Dev, file.Ino}] {
 				seen[[2]uint64{file.Dev, file.Ino}] = true
@@ -89,6 +93,11 @@ type usage struct {
 	series map[string][]reading
 }
 
+// An agent has up to checkpoint.keep + 3 checkpoints, and puts up to checkpoint.keep aside when it takes the model of
+// another. A host reaches that limit only after several faults, so the soak checks their number and their size, and
+// leaves them out of the host's disk.
+const maxCheckpoints = 9
+
 // sample takes readings, at most every 5 s. That of a role is from its largest process on any host.
 func (s *soak) sample() {
 	if time.Since(s.usage.last) < 5*time.Second {
@@ -96,14 +105,22 @@ func (s *soak) sample() {
 	}
 	now := map[string]float64{
 		"memory of the launcher": residentMB(s.launcher.Process.Pid),
-		"disk of the laptop":     diskMB(s.project),
+		"disk of the laptop":     diskMB("", s.project),
 	}
 	for _, h := range s.members {
 		if h.init == nil {
 			continue
 		}
 		root := fmt.Sprintf("/proc/%d/root", h.init.Process.Pid)
-		now["disk of "+h.Name] = diskMB(h.Home, root+"/run", root+"/dev/shm")
+		checkpoints, _ := filepath.Glob(filepath.Join(h.Home, ".starling/*/*/*/checkpoints/*"))
+		if len(checkpoints) > maxCheckpoints {
+			s.t.Fatalf("%s has the checkpoints %q, want at most %d", h.Name, checkpoints, maxCheckpoints)
+		}
+		now["disk of "+h.Name] = diskMB("checkpoints", h.Home, root+"/run", root+"/dev/shm")
+		for _, dir := range checkpoints {
+			const name = "disk of the largest checkpoint"
+			now[name] = max(now[name], diskMB("", dir))
+		}
 		for _, r := range []role{keeperRole, agentRole, scriptRole} {
 			name := fmt.Sprintf("memory of the largest %s", r)
 			now[name] += 0 // a role without a process fails the check
@@ -126,9 +143,9 @@ func (s *soak) sample() {
 	}
 }
 
-// The most that a median may grow from the second quarter of the run to the last, in MB. A leak of one gradient in
-// every 25 steps of an hour would exceed the first, and keeping every fifth of the script's checkpoints the second.
-// The disks do hold the script's output, which grows.
+// The most that a median may grow from the second quarter of the run to the last, in MB. In an hour, a leak of one
+// gradient in every 25 steps exceeds the first, and keeping every fifth of the script's checkpoints the second. The
+// script's output and the Trainer's log do grow.
 const (
 	memoryGrowth = 10
 	diskGrowth   = 2
