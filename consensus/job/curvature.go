@@ -30,6 +30,9 @@ type curvature struct {
 	momentum  float64 // from the fit
 	norm      average // of an update
 	exploded  bool    // the last update reversed the one before it, and was far longer than usual
+
+	steady   int  // blocks since the script's learning rate last changed
+	wasSharp bool // see remember
 }
 
 const (
@@ -55,11 +58,13 @@ type move struct {
 	start, change []float32
 	steps         float64
 	rate, gain    float64 // rate is 1 if it is unknown
+	isSteady      bool    // the rate is known, and is that of the previous block
 }
 
 func (c *curvature) add(m move, sample []vec.Range) {
 	c.exploded = false
 	c.relax(1 + float64(m.steps/recovery))
+	c.remember(m.isSteady)
 	length := m.steps * m.rate * m.gain
 	update := vec.AddScaled(make([]float32, len(m.change)), float32(1/length), m.change)
 	if !vec.Finite(update) || vec.Peak(update) == 0 {
@@ -72,6 +77,24 @@ func (c *curvature) add(m move, sample []vec.Range) {
 	c.update = update
 	c.start = m.start
 	c.length = length
+}
+
+// remember keeps the bound at 1 once a whole fit has found the rate too sharp for any gain, until that rate changes.
+// The sharpness falls while a model fits its data, but one hard batch still meets the earlier curvature. Without a
+// decay of the rate, the run may end before it has repaired that damage.
+func (c *curvature) remember(isSteady bool) {
+	if !isSteady {
+		c.steady = 0
+		c.wasSharp = false
+		return
+	}
+	c.steady++
+	if c.steady > fitWindow && c.sharpness >= fullSharpness {
+		c.wasSharp = true
+	}
+	if c.wasSharp {
+		c.bound = min(c.bound, 1)
+	}
 }
 
 // relax raises the bound by a factor.

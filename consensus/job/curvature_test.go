@@ -67,6 +67,30 @@ func TestSharpnessAndRareExchangesLowerTheGain(t *testing.T) {
 	}
 }
 
+func TestARateThatHasBeenSharpGetsNoGainUntilItChanges(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		sharp             int // blocks
+		changes, wantHeld bool
+	}{
+		{name: "a steady rate", sharp: fitWindow + 1, wantHeld: true},
+		{name: "a sharp start", sharp: fitWindow},
+		{name: "a new rate", sharp: fitWindow + 1, changes: true},
+	} {
+		measured := curvature{bound: 2, sharpness: fullSharpness}
+		for range c.sharp {
+			measured.add(move{steps: 1, rate: 1, gain: 1, isSteady: true}, nil)
+		}
+		measured.sharpness = 0
+		for block := range 4 * recovery {
+			measured.add(move{steps: 1, rate: 1, gain: 1, isSteady: block > 0 || !c.changes}, nil)
+		}
+		if gain := measured.gainOf(4, 1); (gain == 1) != c.wantHeld {
+			t.Errorf("%s: the gain is %.2f", c.name, gain)
+		}
+	}
+}
+
 // addScaled adds blocks whose updates are multiples of the last one.
 func addScaled(c *curvature, factors ...float32) {
 	last := c.update

@@ -121,6 +121,7 @@ func (j *Job) recordStability(done protocol.Trained, before float64) {
 	}
 	j.curvature.add(move{
 		start: done.Start, change: done.Change, steps: float64(done.Steps), rate: j.rate(), gain: max(j.block.Gain, 1),
+		isSteady: j.course.Rate > 0 && j.course.Rate == before,
 	}, j.config.Sample)
 	j.countHold(done.Steps)
 }

@@ -37,8 +37,8 @@ sweep:
     - dybw
     - quorum
     - pulse
-    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
-    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
+    # The default has the settings of a new run.
+    - {name: auto, recipe: auto, goal: sooner, compress: true}
 
 expect:
   - {metric: steps_per_s, recipe: quorum, of: dpsgd, at_least: 5}
@@ -48,5 +48,6 @@ expect:
   - {metric: influence_min_ratio, recipe: pulse, at_least: 0.5}
   - {metric: accuracy_min, recipe: pulse, at_least: 0.94}
   - {metric: time_to_target_s, recipe: auto, of: dpsgd, at_most: 0.35}
+  - {metric: time_to_target_s, recipe: auto, of: pulse, at_most: 1}
   - {metric: influence_min_ratio, recipe: auto, at_least: 0.5}
   - {metric: accuracy_min, recipe: auto, at_least: 0.94}
