@@ -33,8 +33,8 @@ sweep:
     - quorum
     - pulse
     - auto
-    # The settings of a new run, at a lower rate.
-    - {name: new-run, recipe: auto, goal: sooner, compress: true, lr: 0.3}
+    # The settings of a new run.
+    - {name: new-run, recipe: auto, goal: sooner, compress: true}
 seeds: 15
 
 quick:
@@ -44,7 +44,7 @@ expect:
   - {metric: time_to_target_s, recipe: auto, of: "dpsgd, quorum, pulse", at_most: 1.05}
   - {metric: time_to_target_s, recipe: auto, when: case = alone, at_least: 2.6}
   - {metric: time_to_target_s, recipe: auto, at_most: 2.73}
-  - {metric: time_to_target_s, recipe: new-run, when: case = alone, at_least: 3.45}
-  - {metric: time_to_target_s, recipe: new-run, at_most: 3.62}
+  - {metric: time_to_target_s, recipe: new-run, when: case = alone, at_least: 2.6}
+  - {metric: time_to_target_s, recipe: new-run, at_most: 2.73}
 
 output: {events: none}
