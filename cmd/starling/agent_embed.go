@@ -109,6 +109,7 @@ func (e *embedded) runInFolder(cmd *cobra.Command, run string) error {
 	e.port, e.anyHTTP = lastingPort(), true
 	if e.invitation != nil {
 		_, err = e.accept(true)
+		e.warnOfLaunchedRun()
 	} else {
 		err = e.initRun(run)
 	}
@@ -123,6 +124,14 @@ func (e *embedded) runInFolder(cmd *cobra.Command, run string) error {
 	e.formatCommand = e.pythonCommand
 	e.launched = func(c *node.Config) error { return e.reply(cmd.OutOrStdout(), c) }
 	return e.run(cmd)
+}
+
+// warnOfLaunchedRun names the invitation's settings that cannot apply to a script that is running already.
+func (e *embedded) warnOfLaunchedRun() {
+	if s := e.invitation.Settings; s["worker.speakers"] != nil || s["worker.python"] != nil {
+		e.say("warning    this process has started without the run's speaker and random seeds, so it may repeat " +
+			"uploads or split its data differently: run the script with starling join INVITATION -- COMMAND")
+	}
 }
 
 // bothWriters writes to the second writer even if the first one fails, as on a full disk.

@@ -17,6 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
@@ -45,9 +47,9 @@ func newInvite() *cobra.Command {
 		Use: "invite [HOST:PORT]", Short: "print a line with which another machine joins this run", Args: arguments(0, 1),
 		Long: "Prints a starling join command that holds the run's name, its key, addresses of\n" +
 			"members and the settings that all peers share. With a key it is a secret.\n\n" +
-			"The settings come from agent.yaml, or -f and --set. The addresses come from the\n" +
-			"running agent, even while its script loads the model, or else from\n" +
-			"network.announce and network.peers.",
+			"It describes the running agent of agent.yaml or -f, even while its script loads\n" +
+			"the model; --set replaces a setting. If no agent runs, the settings come from\n" +
+			"the file, and the addresses from network.announce and network.peers.",
 		Example: "  starling invite\n  starling invite --valid 2h --address /dns/lab.example.org/tcp/4001",
 		RunE:    in.run,
 	}
@@ -65,11 +67,11 @@ func (in *invite) run(cmd *cobra.Command, args []string) error {
 	if err := in.load(); err != nil {
 		return err
 	}
-	inv, err := invitation.New(in.config, usesScript(in.config) || in.agent != nil && in.agent.Script)
+	inv, err := in.shared()
 	if err != nil {
 		return err
 	}
-	if inv.Peers, err = in.entry(cmd, args); err != nil {
+	if inv.Peers, err = in.entry(cmd, args, inv); err != nil {
 		return err
 	}
 	inv.Key, inv.Expires = in.key.Secret(), time.Now().Add(valid).Unix()
@@ -99,19 +101,66 @@ func parseValidity(text string) (time.Duration, error) {
 	return valid, nil
 }
 
-// load reads the configuration and the run key. Four settings of train are those of the running agent, which
-// may have them from its flags, unless --set names them.
+// load reads the configuration, the run key and the record of the running agent.
 func (in *invite) load() (err error) {
-	in.config, _, err = in.loadAgent(hint.Command("init") + " writes one, or name the agent's configuration with -f")
-	if err != nil {
+	if in.config, _, err = in.loadAgent(withoutAgent()); err != nil {
 		return err
 	}
 	if in.key, err = node.LoadRunKey(in.config.Access); err != nil {
 		return usage("%w", err)
 	}
-	if in.agent = readLaunch(in.config); in.agent == nil {
-		return nil
+	in.agent = readLaunch(in.config)
+	return nil
+}
+
+// withoutAgent returns the next step in a folder that has no agent.yaml.
+func withoutAgent() string {
+	root, _ := os.Getwd() // without it, there is no run to load
+	run, err := (&launcher.Launcher{Root: root}).Load()
+	if err != nil {
+		return hint.Command("init") + " writes one, or name the agent's configuration with -f"
 	}
+	return "to invite to this folder's run, ask one of its peers:\n  " + run.InviteCommand()
+}
+
+// shared returns an invitation with the run's settings: those of the running agent, except for what --set names.
+func (in *invite) shared() (*invitation.Invitation, error) {
+	recorded := in.agent != nil && in.agent.Shared != nil
+	if folder := filepath.Dir(string(in.config.Identity.KeyFile)); host.IsRunFolder(folder) {
+		if training, _, _ := host.NewRecorder(folder).Training(); training > 0 {
+			return nil, usage("the run's command trains its model %d, and an invited peer would begin with the first: "+
+				"add the machine with starling run add", training+1)
+		}
+		if !recorded {
+			return nil, usage("only a running peer of starling run knows all settings of its run: start or resume the " +
+				"run with this release, and invite again")
+		}
+	}
+	if !recorded && in.agent != nil {
+		in.adoptReleased()
+	}
+	inv, err := invitation.New(in.config, usesScript(in.config) || in.agent != nil && in.agent.Script)
+	if err != nil {
+		return nil, err
+	}
+	if !recorded {
+		in.note("settings", "are from %s: repeat any flags and --set of the agent with --set", strings.Join(in.files, ", "))
+		return inv, nil
+	}
+	var given []string
+	for _, pair := range in.set {
+		key, _, _ := strings.Cut(pair, "=")
+		given = append(given, key)
+	}
+	inv.Adopt(in.agent.Shared, given)
+	if !slices.Contains(given, "run") {
+		inv.Run = in.agent.Run
+	}
+	return inv, nil
+}
+
+// adoptReleased takes the four settings that a released agent records, unless --set names them.
+func (in *invite) adoptReleased() {
 	if in.given("train.goal") == "" {
 		in.config.Train.Goal = in.agent.Goal
 	}
@@ -124,7 +173,6 @@ func (in *invite) load() (err error) {
 	if in.given("train.compress") == "" {
 		in.config.Train.Compress = in.agent.Compress
 	}
-	return nil
 }
 
 // usesScript reports whether a training script trains the run. With starling exec the configuration does not say so,
@@ -145,7 +193,7 @@ func usesScript(c *node.Config) bool {
 }
 
 // entry returns the addresses for the invitation, best first.
-func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
+func (in *invite) entry(cmd *cobra.Command, args []string, inv *invitation.Invitation) ([]string, error) {
 	state, _, askErr := in.askAgent(cmd.Context(), in.config, args)
 	if askErr != nil && len(args) == 0 && in.agent != nil && len(in.agent.Entry) > 0 {
 		state, askErr = in.agent.state(), nil
@@ -155,7 +203,7 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 	addresses := slices.Clone(in.addresses)
 	switch {
 	case askErr == nil:
-		if err := in.checkAgent(state); err != nil {
+		if err := in.checkAgent(state, inv); err != nil {
 			return nil, err
 		}
 		addresses = append(addresses, state.Entry...)
@@ -199,16 +247,16 @@ func (in *invite) dialable(addresses []string) ([]string, error) {
 }
 
 // checkAgent refuses to combine an agent's addresses with settings that this agent would reject.
-func (in *invite) checkAgent(s observe.State) error {
-	c := in.config
-	if given := string(c.Train.Recipe); consensus.Becomes(given, s.Recipe) {
-		s.Recipe = given
+func (in *invite) checkAgent(s observe.State, inv *invitation.Invitation) error {
+	recipe, graph := fmt.Sprint(inv.Settings["train.recipe"]), fmt.Sprint(inv.Settings["topology.graph"])
+	if consensus.Becomes(recipe, s.Recipe) {
+		s.Recipe = recipe
 	}
 	for _, p := range [][3]string{
-		{"run", s.Run, c.Run},
+		{"run", s.Run, inv.Run},
 		{"run key", s.RunKey, in.key.Fingerprint()},
-		{"train.recipe", s.Recipe, string(c.Train.Recipe)},
-		{"topology.graph", s.Topology, string(c.Topology.Graph)},
+		{"train.recipe", s.Recipe, recipe},
+		{"topology.graph", s.Topology, graph},
 	} {
 		if p[1] != p[2] {
 			return usage("the running agent has %s %q, and the configuration %q: pass the files and settings that it "+
@@ -244,6 +292,13 @@ func (in *invite) explain(inv *invitation.Invitation) {
 	if len(in.config.Access.Allow)+len(in.config.Topology.Members) > 0 {
 		in.note("members", "the run lists its peers: add the ID that starling join --no-start prints to access.allow "+
 			"or topology.members on every peer")
+	}
+	if python, launched := inv.Settings["worker.python"].(map[string]any); launched {
+		in.note("project", "copy the script, its data and its packages there, and set any variable that --env gives it here")
+		if python["loss"] != nil {
+			in.note("start", "a loop under --loss can join only before the first step, which starling run holds with "+
+				"--set train.min_peers=N")
+		}
 	}
 	if len(inv.Needs) > 0 {
 		in.note("needs", "on the other machine, add this to the end of the line:")

@@ -202,6 +202,10 @@ func (j *join) localSettings() (map[string]any, error) {
 	if rows, err := strconv.Atoi(j.given(minRowsKey)); err == nil { // a restart must not reveal more than this start
 		local[minRowsKey] = rows
 	}
+	if host, _ := os.Hostname(); j.hasSpeakersName(host) { // the default name
+		local["name"] = host + "-invited"
+		j.say("name       %s, because worker.speakers lists %s; edit %s if that is this peer", local["name"], host, name)
+	}
 	var missing []string
 	for _, need := range j.invitation.Needs {
 		if ok, err := j.supply(local, need); err != nil {
@@ -215,6 +219,12 @@ func (j *join) localSettings() (map[string]any, error) {
 			j.invitation.Run, strings.Join(missing, "\n  "))
 	}
 	return local, nil
+}
+
+// hasSpeakersName reports whether a peer with the name would speak for the run. Two peers with one name both would.
+func (j *join) hasSpeakersName(name string) bool {
+	speakers, _ := j.invitation.Settings["worker.speakers"].([]any)
+	return slices.ContainsFunc(speakers, func(speaker any) bool { return speaker == name })
 }
 
 // supply adds the user's value for a need to local, and reports whether there is one.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node"
@@ -28,6 +29,10 @@ type launchRecord struct {
 	Batches  consensus.Batches `json:"batches"`
 	Script   bool              `json:"script"`
 	Entry    []string          `json:"entry"` // where the agent will listen, without its peer ID
+
+	// Shared has the settings and the needs of an invitation, from all of the agent's sources. Released programs
+	// neither write nor read it, and rely on the four settings of train above.
+	Shared *invitation.Invitation `json:"shared,omitempty"`
 }
 
 // state returns the part of the agent's state that an invitation needs.
@@ -63,7 +68,8 @@ func recordLaunch(c *node.Config) (remove func()) {
 		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Compress: c.Train.Compress, Batches: c.Train.Batches,
 		Script: script, Entry: expectedEntry(c),
 	}
-	if file.Truncate(0) == nil {
+	record.Shared, err = invitation.New(withInheritedPython(c), script)
+	if err == nil && file.Truncate(0) == nil {
 		_ = printJSON(file, record) // readers ignore an incomplete record
 	}
 	return func() {
@@ -91,7 +97,9 @@ func readLaunch(c *node.Config) *launchRecord {
 	}
 	defer func() { _ = checkpoint.Unlock(file) }()
 	r := &launchRecord{}
-	if json.NewDecoder(file).Decode(r) != nil || !errors.Is(checkpoint.Lock(file), checkpoint.ErrLocked) {
+	decoder := json.NewDecoder(file)
+	decoder.UseNumber() // as Invitation.Settings demands
+	if decoder.Decode(r) != nil || !errors.Is(checkpoint.Lock(file), checkpoint.ErrLocked) {
 		return nil
 	}
 	return r

@@ -132,6 +132,9 @@ func (u *up) run(cmd *cobra.Command) error {
 	if u.script != nil {
 		config.Worker.Kind, config.Worker.Command = "exec", u.script
 	}
+	if err := preparePython(config); err != nil {
+		return err
+	}
 	out := newAgentOutput(cmd.ErrOrStderr())
 	defer out.flush(cmd.Context())
 	log, err := newLogger(out, u.log)

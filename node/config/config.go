@@ -152,6 +152,7 @@ type Worker struct {
 	// publishes results and decides when training ends early. With a list, a script that fails after its training is not
 	// restarted. Give all peers the same list.
 	Speakers []string `yaml:"speakers,omitempty"`
+	Python   Python   `yaml:"python,omitempty"`
 	// Socket is the path of the Unix socket that scripts connect to. Each agent needs its own. The default is
 	// identity.key_file with the extension .sock.
 	Socket settings.Path `yaml:"socket,omitempty"`
@@ -165,6 +166,19 @@ type Worker struct {
 	Overlap bool `yaml:"overlap,omitempty"`
 	// Compute stretches local steps to a given duration, for experiments. By default they run at full speed.
 	Compute settings.Compute `yaml:"compute,omitempty"`
+}
+
+// Python starts a script of kind exec as starling run does. An invitation to such a run sets it. Give all peers the
+// same values.
+type Python struct {
+	// Attach gives the script this program's Python package, and attaches to the trainer of an unedited script.
+	Attach bool `yaml:"attach,omitempty"`
+	// Loss says how the loss of an unedited loop combines the rows of a batch, like --loss. It requires attach.
+	Loss string `yaml:"loss,omitempty" jsonschema:"enum=mean,enum=sum"`
+	// Seed seeds the global random generators before the script runs, if attach is set.
+	Seed string `yaml:"seed,omitempty"`
+	// HashSeed is the script's PYTHONHASHSEED.
+	HashSeed string `yaml:"hash_seed,omitempty"`
 }
 
 // Values of Worker.Kind.

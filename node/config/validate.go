@@ -61,6 +61,9 @@ func (c *Config) check(d *settings.Document) {
 
 func (c *Config) checkWorker(d *settings.Document) {
 	w := c.Worker
+	if w.Python.Loss != "" && !w.Python.Attach {
+		d.Problem("worker.python.loss", "applies only to an unedited loop", "set worker.python.attach: true")
+	}
 	w.Compute.Check(d, "worker.compute", settings.Duration(time.Second))
 	if w.Compute.Step.Factor != 0 {
 		d.Problem("worker.compute.step", "cannot be a multiple in an agent's configuration", "write a time, as in 40ms")

@@ -28,8 +28,9 @@ func TestAnInvitedPeerTrainsWithItsInviter(t *testing.T) {
 	addr := strings.Fields(lines.Text())[1]
 	await(t, lines, "status")
 	args := []string{"invite", strings.Fields(lines.Text())[1], "-f", file, "--address", addr}
-	expect(t, exitUsage, `the running agent has train.recipe "quorum", and the configuration "auto"`, args...)
-	line := expect(t, exitOK, "only machines in the same network", append(args, "--set", "train.recipe=quorum")...)
+	expect(t, exitUsage, `the running agent has train.recipe "quorum", and the configuration "auto"`,
+		append(args, "--set", "train.recipe=auto")...)
+	line := expect(t, exitOK, "only machines in the same network", args...)
 
 	_, _, joined := launch(t, append(strings.Fields(line)[1:], append(local, "--port", "0")...)...)
 	await(t, joined, "private, run key")

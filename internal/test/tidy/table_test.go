@@ -119,7 +119,7 @@ var baseRules = map[string]importRule{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "observe/dashboard", "gossip", "settings", "cmd/starling/internal/...", "internal/build",
 			"internal/charset", "internal/disk", "internal/hint", "internal/seed", "internal/spreadsheet",
-			"internal/sequence",
+			"internal/sequence", "internal/environ",
 			"internal/subprocess", "internal/exitcode", "internal/notice",
 		},
 		others: []string{

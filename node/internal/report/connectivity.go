@@ -98,7 +98,7 @@ func (r *Reporter) checkIsolation(s Status) {
 		r.isolatedSince = time.Now()
 	}
 	planned, neverLinked := len(r.Agent.Worker.Speakers), len(r.differences) == 0
-	if planned == 1 && neverLinked {
+	if planned == 1 && neverLinked && r.Agent.Worker.Speakers[0] == r.Agent.Name { // an invited peer is not listed
 		return
 	}
 	expectsOthers := len(r.Members.List()) > 1 || planned > 1 && neverLinked

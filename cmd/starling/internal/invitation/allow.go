@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +17,12 @@ import (
 	"github.com/starling-ml/starling/settings"
 )
 
-// allowed lists the configuration keys that an invitation may set, with everything below them.
-var allowed = strings.Fields(`
+// allowed lists the configuration keys on which peers must agree. An invitation sets them, with everything below them,
+// and may set no others. TestEveryKeyIsClassified fails for a key that is neither here nor known to be a peer's own.
+var allowed = slices.Concat(released, recent)
+
+// released lists the keys that release 0.4.0 accepts in an invitation.
+var released = strings.Fields(`
 	access.allow
 	topology.graph topology.degree topology.clusters topology.rewire topology.seed topology.undirected
 	topology.edges topology.add_edges topology.members topology.slow
@@ -33,6 +38,10 @@ var allowed = strings.Fields(`
 	train.shards train.coding train.schedule train.stop train.seed
 	data.samples data.batch data.partitions`)
 
+// recent lists the other keys. An invitation omits them at their defaults, so that released agents can use it.
+var recent = strings.Fields(`
+	network.dead_after topology.forget_after train.min_bits worker.speakers worker.python`)
+
 // Values of Invitation.Needs that are not paths.
 const (
 	NeedScript = "worker.command"
@@ -41,7 +50,7 @@ const (
 
 // needs says how to supply each key that an invitation may ask for.
 var needs = map[string]string{
-	NeedScript:            "-- COMMAND                      the run's training script, as in -- python3 train.py",
+	NeedScript:            "-- COMMAND                      the run's script and arguments, as in -- python3 train.py",
 	NeedIndex:             "--set data.index=N              your entry of data.partitions, from 0; ask the inviter",
 	"train.task.path":     "--set train.task.path=PATH      your data, in the same form as the inviter's",
 	"train.task.scale_by": "--set train.task.scale_by=FILE  a copy of the inviter's file for scaling the columns",
@@ -76,14 +85,17 @@ func New(c *config.Config, script bool) (*Invitation, error) {
 		if key == "train.tune" || key == "train.lr" { // a learning rate turns tuning off
 			return tuned == (key == "train.tune")
 		}
-		if key == "train.batches" { // released agents do not know it, and can join a run without a clock
+		if key == "train.batches" || key == "train.min_bits" { // released agents can join a run without a clock
 			return c.Train.Clocked()
 		}
 		return !script || !strings.HasPrefix(key, "train.task.")
 	}
 	values, defaults := map[string]any{}, config.Default()
 	for _, key := range allowed {
-		if value, ok := settings.Get(c, defaults, key); ok && applies(key) {
+		value, ok := settings.Get(c, defaults, key)
+		usual, _ := settings.Get(defaults, defaults, key)
+		omitted := slices.Contains(recent, key) && reflect.DeepEqual(value, usual)
+		if ok && applies(key) && !omitted {
 			values[key] = value
 		}
 	}
@@ -106,6 +118,27 @@ func New(c *config.Config, script bool) (*Invitation, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	return inv, decoder.Decode(&inv.Settings)
+}
+
+// Adopt replaces the settings and the needs with those of other, except at and around the keys in keep.
+func (inv *Invitation) Adopt(other *Invitation, keep []string) {
+	adopts := func(key string) bool {
+		return !slices.ContainsFunc(keep, func(kept string) bool {
+			return strings.HasPrefix(key+".", kept+".") || strings.HasPrefix(kept, key+".")
+		})
+	}
+	maps.DeleteFunc(inv.Settings, func(key string, _ any) bool { return adopts(key) })
+	for key, value := range other.Settings {
+		if adopts(key) {
+			inv.Settings[key] = value
+		}
+	}
+	inv.Needs = slices.DeleteFunc(inv.Needs, adopts)
+	for _, need := range other.Needs {
+		if adopts(need) {
+			inv.Needs = append(inv.Needs, need)
+		}
+	}
 }
 
 // check enforces the limits of an invitation. Package config checks the meaning of the values later.

@@ -11,7 +11,8 @@ import (
 )
 
 // sections is the order of the top-level keys in a configuration.
-var sections = strings.Fields("version run identity access network topology train data worker checkpoint observe")
+var sections = strings.Fields(
+	"version run name identity access network topology train data worker checkpoint observe")
 
 // Config returns the text of a configuration for a joining peer. local holds that peer's own settings by key, in the
 // form of Settings.

@@ -166,3 +166,9 @@ func remove(name string) error {
 	}
 	return nil
 }
+
+// IsRunFolder reports whether starling run has started a peer in a folder.
+func IsRunFolder(dir string) bool {
+	_, err := os.Stat(runDir(dir).path(commandFile))
+	return err == nil
+}
