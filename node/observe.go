@@ -149,9 +149,14 @@ func (n *Node) endDashboard() {
 	if trained {
 		n.sampleMesh()
 	}
-	if n.finished.Load() {
+	switch launched := n.speaker != nil; { // users of starling run know peers, not agents
+	case n.finished.Load() && launched:
+		n.board.End("training has finished")
+	case n.finished.Load():
 		n.board.End("the agent has finished")
-	} else {
+	case launched:
+		n.board.End(n.config.Name + " has stopped")
+	default:
 		n.board.End("the agent has stopped")
 	}
 	if !trained || n.store == nil || n.config.Testnet != nil {

@@ -47,7 +47,12 @@ func alignTicks(tick *time.Ticker) {
 func (n *Node) sampleMesh() {
 	s := n.meter.State(n.now())
 	n.addMembers(&s)
-	n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers, Progress: s.Progress, Scores: n.Scores()})
+	sample := dashboard.Sample{Time: float64(s.Time), Peers: s.Peers, Progress: s.Progress, Scores: n.Scores()}
+	if n.speaker != nil {
+		sample.Speaker = n.speaker.Speaker()
+	}
+	sample.Plain = sample.Speaker != "" || s.Progress != nil && s.Progress.SumBits > 0
+	n.board.Update(sample)
 }
 
 // Row returns this peer's row in the table of peers. It is safe for concurrent use.

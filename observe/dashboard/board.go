@@ -37,7 +37,14 @@ type Sample struct {
 	Scored bool
 	// Slowed holds, by peer, the factor by which a testnet has slowed it.
 	Slowed map[string]float64
+	// Speaker is the name of the peer that speaks for the run, if it has one.
+	Speaker string
+	// Plain hides recipes and the figures of averaging, which users of starling run and of shared batches do not need.
+	Plain bool
 }
+
+// sharesBatches reports whether the peers train one model in step.
+func (s Sample) sharesBatches() bool { return s.Progress != nil && s.Progress.SumBits > 0 }
 
 // Board holds what the pages show. It is safe for concurrent use.
 type Board struct {
@@ -90,6 +97,7 @@ func (b *Board) Update(s Sample) {
 	}
 	rows, forgotten := nextRows(b.rows, s.Peers)
 	b.events.compare(s.Time, b.rows, rows)
+	b.events.compareRoles(b.sample, s)
 	b.sample, b.rows = s, rows
 	b.history.forget(forgotten)
 	b.history.add(s, rows)

@@ -67,6 +67,20 @@ func (l *eventLog) compare(at float64, before, after []row) {
 	}
 }
 
+// compareRoles adds the events for a new speaker, and for the beginning and the end of shared batches.
+func (l *eventLog) compareRoles(before, after Sample) {
+	if before.Speaker != "" && after.Speaker != before.Speaker {
+		l.add(after.Time, "speaker", after.Speaker, "is now the speaker")
+	}
+	switch shares := after.sharesBatches(); {
+	case shares == before.sharesBatches():
+	case shares:
+		l.add(after.Time, "batches", "", "the peers share each batch")
+	default:
+		l.add(after.Time, "batches", "", "each peer takes whole batches")
+	}
+}
+
 // stateChange returns the event for a change of a peer's state, if it has one.
 func stateChange(before, after string) (kind, text string) {
 	switch {

@@ -85,6 +85,8 @@ func (h *history) add(s Sample, rows []row) {
 	}
 	h.modelTime = s.ModelTime
 	all := map[*chart][]float64{}
+	// Peers that share batches have equal values, but those of the others arrive late. A mean would blur the curve.
+	common := map[*chart][]float64{}
 	for _, r := range rows {
 		for name, value := range r.values {
 			limit := foreignCharts
@@ -96,6 +98,9 @@ func (h *history) add(s Sample, rows []row) {
 				continue
 			}
 			all[c] = append(all[c], x)
+			if r.Self && s.sharesBatches() && name != waitingChart {
+				common[c] = []float64{x}
+			}
 			if c.peers[r.Peer] == nil && h.peerCurves < maxPeerCurves {
 				c.peers[r.Peer], h.peerCurves = &curve{}, h.peerCurves+1
 			}
@@ -104,6 +109,7 @@ func (h *history) add(s Sample, rows []row) {
 			}
 		}
 	}
+	maps.Copy(all, common)
 	for c, values := range all {
 		sum := 0.0
 		for _, x := range values {

@@ -78,6 +78,7 @@ type meshMessage struct {
 	Peers    []peerView        `json:"peers"`
 	Model    map[string]figure `json:"model"`
 	Warnings []warningView     `json:"warnings"`
+	Plain    bool              `json:"plain,omitempty"`
 }
 
 type peerView struct {
@@ -85,6 +86,7 @@ type peerView struct {
 	Name      string            `json:"name"`
 	State     string            `json:"state"`
 	Self      bool              `json:"self,omitempty"`
+	Speaks    bool              `json:"speaks,omitempty"`
 	Slowed    float64           `json:"slowed,omitempty"`
 	Step      uint64            `json:"step"`
 	StepTime  figure            `json:"step_s"`
@@ -108,6 +110,7 @@ func (b *Board) mesh() meshMessage {
 	m := meshMessage{
 		Run: b.run, RunID: b.runID, Ended: b.ended, Time: b.sample.Time, Peers: make([]peerView, len(b.rows)),
 		Model: map[string]figure{}, Warnings: warningsOf(b.rows), Progress: b.sample.Progress, Scores: b.sample.Scores,
+		Plain: b.sample.Plain,
 	}
 	for name, value := range b.sample.Model {
 		m.Model[name] = figure(value)
@@ -117,7 +120,10 @@ func (b *Board) mesh() meshMessage {
 		p := peerView{
 			ID: r.Peer, Name: r.label, State: r.State, Self: r.Self, Slowed: b.sample.Slowed[r.Peer], Step: r.Step,
 			StepTime: figure(r.StepTime), Influence: figure(r.Share), Values: map[string]figure{}, Links: []linkView{},
-			Sharing: r.Sharing,
+			Sharing: r.Sharing, Speaks: r.Name != "" && r.Name == b.sample.Speaker,
+		}
+		if b.sample.Plain && isUnreachable(r, b.rows) {
+			p.State = unreachable
 		}
 		for name, value := range r.values {
 			p.Values[name] = figure(value)
@@ -139,6 +145,26 @@ func (b *Board) mesh() meshMessage {
 		m.Peers[i] = p
 	}
 	return m
+}
+
+// unreachable is the state of a peer between the loss of its links and its removal, which takes some seconds.
+const unreachable = "unreachable"
+
+// isUnreachable reports whether another peer was training, and all links to it are down.
+func isUnreachable(r row, rows []row) bool {
+	if r.Self || !r.active() || r.Step == 0 {
+		return false
+	}
+	down := 0
+	for _, other := range rows {
+		if link, has := other.linkTo(r.Peer); has && other.active() {
+			if link.Up {
+				return false
+			}
+			down++
+		}
+	}
+	return down > 0
 }
 
 func indexOf(rows []row) map[string]int {

@@ -14,12 +14,9 @@ import (
 	"github.com/starling-ml/starling/observe/dashboard"
 )
 
-// TestUnusualRuns gives a page what takes too long to produce with agents: days of history, values that are not finite,
-// hostile names of figures, and a thousand peers.
-func TestUnusualRuns(t *testing.T) {
-	testkit.Process(t)
-	t.Parallel()
-	needBrowser(t)
+// serveBoard returns an empty board and the address of its page.
+func serveBoard(t *testing.T) (*dashboard.Board, string) {
+	t.Helper()
 	server, err := observe.Listen(observe.ServerConfig{Addr: "127.0.0.1:0", Page: dashboard.Page()})
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +27,16 @@ func TestUnusualRuns(t *testing.T) {
 		board.Close()
 		_ = server.Close(context.Background()) // the test is over
 	})
+	return board, "http://" + server.Addr()
+}
+
+// TestUnusualRuns gives a page what takes too long to produce with agents: days of history, values that are not finite,
+// hostile names of figures, and a thousand peers.
+func TestUnusualRuns(t *testing.T) {
+	testkit.Process(t)
+	t.Parallel()
+	needBrowser(t)
+	board, url := serveBoard(t)
 	sample := func(count int, at float64) dashboard.Sample {
 		s := dashboard.Sample{Time: at, Peers: make([]observe.PeerState, count)}
 		for v := range s.Peers {
@@ -46,7 +53,7 @@ func TestUnusualRuns(t *testing.T) {
 	}
 	board.Begin(dashboard.Run{Name: hostileName, Recipe: hostileName})
 	board.Update(sample(15, 0))
-	page := open(t, "http://"+server.Addr())
+	page := open(t, url)
 	page.activate("logarithmic loss", " ")
 	page.activate("Data", "Enter")
 	for at := range 2000 {

@@ -85,6 +85,13 @@ func (b *Board) Term() uint32 {
 	return b.claim.Term
 }
 
+// Speaker returns the name of the speaker.
+func (b *Board) Speaker() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.claim.Name
+}
+
 // Elect takes the names of the other peers that are present. If this peer succeeds the speaker, it returns that one's
 // name, and otherwise "".
 func (b *Board) Elect(others []string) (previous string) {

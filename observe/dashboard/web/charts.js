@@ -1,8 +1,8 @@
 // One chart for each metric, drawn by uPlot.
 
 import { arrange, colour, find, html, setList, setRows, setText, svg } from "./dom.js";
-import { RATE, WAITING, byRank, clock, count, figure, formatOf, titleOf } from "./format.js";
-import { selectedPeers, state } from "./state.js";
+import { DISTANCE, RATE, WAITING, byRank, clock, count, figure, formatOf, titleOf } from "./format.js";
+import { selectedPeers, sharesBatches, state } from "./state.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
 /** @typedef {import("./state.js").EarlierRun} EarlierRun */
@@ -17,6 +17,9 @@ const TIME_STEPS = [
   0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200,
   ...[1, 2, 6, 12, 24, 48, 120, 240, 480, 1200, 2400, 4800].map((hours) => 3600 * hours),
 ];
+
+/** The names under which Hugging Face's Trainer logs how long an evaluation or the training took. */
+const TRAINER_TIMINGS = /_(runtime|samples_per_second|steps_per_second|model_preparation_time)$|^total_flos$/;
 
 /** Distances between step labels. */
 const STEP_STEPS = Array.from({ length: 12 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat();
@@ -50,7 +53,7 @@ function linesOf(mesh) {
   state.earlier.forEach(({ label }, i) =>
     lines.push({ key: `earlier${i}`, label, colour: "earlier", width: 1.5, dash: EARLIER_DASHES[i] }));
   for (const p of selectedPeers(mesh)) {
-    lines.push({ key: p.id, label: `peer ${p.name}`, colour: state.selected.get(p.id) ?? "", width: 1.5 });
+    lines.push({ key: p.id, label: mesh.plain ? p.name : `peer ${p.name}`, colour: state.selected.get(p.id) ?? "", width: 1.5 });
   }
   return lines;
 }
@@ -104,7 +107,8 @@ class Chart {
     const scroll = { class: "scroll tall", tabindex: 0, role: "group", "aria-label": `Data of ${titleOf(name)}` };
     this.details = html("details", { class: "quiet" }, html("summary", {}, "Data"), html("div", scroll, this.table));
     this.details.ontoggle = state.changed;
-    this.element = html("div", { class: "card" }, html("h3", {}, titleOf(name)), this.readout, this.area, this.details);
+    this.heading = html("h3");
+    this.element = html("div", { class: "card" }, this.heading, this.readout, this.area, this.details);
     this.plot = /** @type {any} */ (null);
     this.lines = /** @type {Line[]} */ ([]);
     this.look = "";
@@ -115,6 +119,7 @@ class Chart {
 
   /** @param {Line[]} possible @param {boolean} logarithmic */
   draw(possible, logarithmic) {
+    setText(this.heading, this.name === RATE && sharesBatches(state.mesh) ? "Steps/s" : titleOf(this.name));
     const { lines, data } = dataOf(this.name, possible);
     const positive = (/** @type {number[]} */ points) => points.every((y) => y == null || y > 0);
     logarithmic &&= /loss/.test(this.name) && data.slice(1).every(positive);
@@ -202,7 +207,8 @@ class Chart {
         return;
       }
       const [low, high] = [0, 1].map((edge) => this.format(valueOf(edge)));
-      parts.push(`mean ${this.format(y)}${low === high ? "" : ` (${low} to ${high})`}`);
+      if (low === high) parts.push(state.mesh?.plain ? this.format(y) : `mean ${this.format(y)}`);
+      else parts.push(`mean ${this.format(y)} (${low} to ${high})`);
     });
     setText(this.readout, parts.join(" · ") || "no peer reports a finite value");
   }
@@ -231,12 +237,14 @@ const charts = new Map();
 
 /** @param {Mesh} mesh */
 export function drawCharts(mesh) {
+  const isDetail = (/** @type {string} */ name) => name === DISTANCE || TRAINER_TIMINGS.test(name);
+  const names = [...state.charts.keys()].filter((name) => !(mesh.plain && isDetail(name)));
   for (const [name, chart] of charts) {
-    if (state.charts.has(name)) continue;
+    if (names.includes(name)) continue;
     chart.destroy();
     charts.delete(name);
   }
-  for (const name of state.charts.keys()) if (!charts.has(name)) charts.set(name, new Chart(name));
+  for (const name of names) if (!charts.has(name)) charts.set(name, new Chart(name));
   const sorted = [...charts.values()].sort((a, b) => byRank(a.name, b.name));
   arrange(find("#charts"), sorted.map((chart) => chart.element));
   const lines = linesOf(mesh);

@@ -39,12 +39,13 @@ export const ACCURACY = "eval/accuracy";
 export const RMSE = "eval/rmse";
 export const RATE = "\tsteps/s";
 export const WAITING = "\twaiting";
+export const DISTANCE = "mesh/consensus_distance";
 
 /** The built-in charts and their titles, in order. A script's figures take the place of the empty name. */
 const titles = new Map([
   [LOSS, "Training loss"], [ACCURACY, "Held-out accuracy"], [RMSE, "Held-out RMSE"], ["eval/loss", "Held-out loss"],
-  ["", ""], [RATE, "Steps/s of a peer"], [WAITING, "Waiting"],
-  ["mesh/consensus_distance", "Consensus distance"],
+  ["eval_loss", "eval_loss"], ["", ""], [RATE, "Steps/s of a peer"], [WAITING, "Waiting"],
+  [DISTANCE, "Consensus distance"],
 ]);
 const order = [...titles.keys()];
 

@@ -23,6 +23,9 @@ const shapes = {
   gone: "M-10-6l4-4 6 6 6-6 4 4-6 6 6 6-4 4-6-6-6 6-4-4 6-6z",
 };
 
+/** Returns the role of a link. The plain page tells only whether it is up. @param {string} role */
+export const shownRole = (role) => (state.mesh?.plain && role !== "down" ? "up" : role);
+
 /** @param {string} peerState */
 export const shapeOf = (peerState) => shapes[peerState] ?? shapes.gone;
 
@@ -73,8 +76,8 @@ function drawLink({ u, v, ends }, peers, scale) {
   const group = svg("g", { class: unselected ? "faded" : "" });
   const down = [...ends.values()].some((link) => link.role === "down");
   for (const [from, to] of [[u, v], [v, u]]) {
-    const link = ends.get(from), role = down ? "down" : link?.role ?? "linked";
-    const shares = link?.averaged == null || down ? "" :
+    const link = ends.get(from), role = shownRole(down ? "down" : link?.role ?? "linked");
+    const shares = link?.averaged == null || down || role === "up" ? "" :
       `, in ${percent(link.averaged)} of the mixes, fresh in ${percent(link.fresh)}`;
     const title = svg("title", {}, `${peers[to].name} at ${peers[from].name}: ${role}${shares}`);
     const half = svg("path", { class: `link ${role}`, d: `M${layout.at[from]}L${x} ${y}` }, title);
@@ -82,7 +85,7 @@ function drawLink({ u, v, ends }, peers, scale) {
     group.append(half);
   }
   const path = [...ends.values()][0].path;
-  if (!down && (path === "relayed" || path === "punched")) {
+  if (!down && (path === "relayed" || (path === "punched" && !state.mesh?.plain))) {
     group.append(svg("path", { class: `path ${path}`, d: `M${x - 5} ${y}l5-5 5 5-5 5z` }, svg("title", {}, path)));
   }
   return group;

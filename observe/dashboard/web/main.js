@@ -6,8 +6,8 @@ import { ACCURACY, LOSS, RATE, RMSE, WAITING, clock, count, figure, percent, tim
 import { drawGraph } from "./graph.js";
 import { drawPeers } from "./peers.js";
 import { drawScores, mainFigure } from "./scores.js";
-import { connect, state } from "./state.js";
-import { followTroubles } from "./troubles.js";
+import { connect, sharesBatches, state } from "./state.js";
+import { drawTroubles, followTroubles } from "./troubles.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
 
@@ -21,11 +21,12 @@ function drawConnection() {
 }
 
 /** @param {Mesh} mesh */
-function drawHeader({ run, t }) {
+function drawHeader({ run, t, plain }) {
+  document.body.classList.toggle("plain", Boolean(plain));
   document.title = `${run.name} · Starling`;
   setText(find("#run"), run.name);
   const time = run.virtual ? `${clock(t)} of simulated time` : clock(t);
-  const parts = [run.label, `recipe ${run.recipe}`, `topology ${run.topology}`, time];
+  const parts = plain ? [time] : [run.label, `recipe ${run.recipe}`, `topology ${run.topology}`, time];
   setText(find("#note"), run.note ?? "");
   find("#note").hidden = !run.note;
   setText(find("#about"), parts.filter(Boolean).join(" · "));
@@ -47,9 +48,9 @@ function drawProgress({ progress, ended }) {
 }
 
 /** Shows the kind of sums, or the gain and the figures that limit it, while the run trains. @param {Mesh} mesh */
-function drawGain({ progress, ended }) {
+function drawGain({ progress, ended, plain }) {
   const line = find("#gain");
-  line.hidden = !progress || ended !== "" || progress.step === progress.total;
+  line.hidden = !progress || ended !== "" || progress.step === progress.total || (plain && progress.step === 0);
   if (!progress) return;
   if (progress.sum_bits) {
     const sums = progress.sum_bits === 32 ? "exact sums" : `gradients compressed to ${progress.sum_bits} bits`;
@@ -57,6 +58,10 @@ function drawGain({ progress, ended }) {
     return;
   }
   const { gain, combined_speed: speed, exchange_steps: steps } = progress;
+  if (plain) {
+    setText(line, `Each peer takes whole batches · gain on the learning rate ${gain.toFixed(2)}`);
+    return;
+  }
   setText(line, [
     `Gain on the learning rate ${gain.toFixed(2)}`,
     speed && `combined speed ${speed.toFixed(1)}x the fastest peer`,
@@ -73,29 +78,34 @@ function drawTotals(mesh) {
   const all = (/** @type {string} */ name) => current.flatMap((p) => p.values[name] ?? []);
   const sum = (/** @type {string} */ name) => all(name).reduce((a, b) => a + b, 0);
   const mean = (/** @type {string} */ name) => (all(name).length > 0 ? sum(name) / all(name).length : null);
-  const totals = [...drawProgress(mesh), ["Training loss, mean", figure(mean(LOSS), 3)]];
+  const shares = sharesBatches(mesh);
+  const common = (/** @type {string} */ name) => current.find((p) => p.self)?.values[name] ?? mean(name);
+  const totals = drawProgress(mesh);
+  totals.push(shares ? ["Training loss", figure(common(LOSS), 3)] : ["Training loss, mean", figure(mean(LOSS), 3)]);
   const pooled = mesh.scores?.rows ? mainFigure(mesh.scores) : null;
   if (pooled) totals.push([`${pooled[0]}, all sites`, pooled[1]]);
   for (const [name, title] of pooled ? [] : [[ACCURACY, "Accuracy"], [RMSE, "RMSE"]]) {
     if (model[name] != null) totals.push([`${title}, average model`, figure(model[name], 3)]);
     else if (mean(name) != null) totals.push([`${title}, mean`, figure(mean(name), 3)]);
   }
-  if (finished.length < peers.length) totals.push(["Peers training", `${training.length} of ${peers.length}`]);
+  const underWay = finished.length === 0 || peers.some((p) => p.state !== "finished" && p.state !== "gone");
+  if (underWay) totals.push(["Peers training", `${training.length} of ${peers.length}`]);
   if (finished.length > 0) totals.push(["Peers finished", `${finished.length} of ${peers.length}`]);
   if (!mesh.progress) totals.push(["Steps, all peers", count(peers.reduce((steps, p) => steps + p.step, 0))]);
-  if (finished.length < peers.length) {
-    totals.push(["Steps/s, all peers", figure(sum(RATE), 3)], ["Waiting, mean", percent(mean(WAITING))]);
+  if (underWay) {
+    totals.push(shares ? ["Steps/s", figure(common(RATE), 3)] : ["Steps/s, all peers", figure(sum(RATE), 3)]);
+    totals.push(["Waiting, mean", percent(mean(WAITING))]);
   }
   setList(find("#totals"), totals, ([title, value]) =>
     html("div", { class: "card" }, html("dt", { class: "quiet" }, title), html("dd", {}, value)));
 }
 
 /** @param {Mesh} mesh */
-function drawWarnings({ warnings }) {
+function drawWarnings({ warnings, plain }) {
   find("#warnings").hidden = warnings.length === 0;
   setList(find("#warnings ul"), warnings, ({ id, what, next, text, peers }) => {
     const more = peers.length > MAX_NAMES ? ` and ${peers.length - MAX_NAMES} more` : "";
-    const who = `${peers.length > 1 ? "Peers" : "Peer"} ${peers.slice(0, MAX_NAMES).join(", ")}${more}`;
+    const who = `${plain ? "" : peers.length > 1 ? "Peers " : "Peer "}${peers.slice(0, MAX_NAMES).join(", ")}${more}`;
     return html("li", {},
       html("p", {}, html("strong", {}, `${who}: ${what}`), ` (${id})`),
       html("p", {}, text ?? ""),
@@ -118,7 +128,9 @@ function draw() {
   if (!mesh?.peers.length) return; // between two runs, the last one stays on the page
   find("#waiting").hidden = true;
   find("#content").hidden = find("#sections").hidden = false;
-  const parts = [drawHeader, drawTotals, drawGain, drawWarnings, drawScores, drawCharts, drawGraph, drawPeers, drawEvents];
+  const parts = [
+    drawHeader, drawTotals, drawGain, drawWarnings, drawTroubles, drawScores, drawCharts, drawGraph, drawPeers, drawEvents,
+  ];
   for (const part of parts) part(mesh);
 }
 

@@ -2,12 +2,19 @@
 
 import { arrange, find, html, setRows, setText, svg } from "./dom.js";
 import { ACCURACY, LOSS, RATE, WAITING, count, figure, percent, seconds } from "./format.js";
-import { shapeOf } from "./graph.js";
-import { order, selectedPeers, state, toggle } from "./state.js";
+import { shapeOf, shownRole } from "./graph.js";
+import { order, selectedPeers, sharesBatches, state, toggle } from "./state.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
 /** @typedef {import("./state.js").Peer} Peer */
-/** @typedef {{title: string, value: (p: Peer) => any, format?: (value: any) => string, optional?: boolean}} Column */
+/**
+ * @typedef {object} Column
+ * @property {string} title
+ * @property {(p: Peer) => any} value
+ * @property {(value: any) => string} [format]
+ * @property {boolean} [optional] It is hidden while no peer has a value.
+ * @property {(mesh: Mesh) => boolean | undefined} [unless] It is hidden while this holds.
+ */
 
 const MAX_ROWS = 200;
 const SLOW_FACTOR = 10;
@@ -16,16 +23,16 @@ const SLOW_FACTOR = 10;
 const columns = [
   { title: "Peer", value: (p) => p.name },
   { title: "State", value: (p) => p.state },
-  { title: "Step", value: (p) => p.step, format: count },
-  { title: "Loss", value: (p) => p.values[LOSS], format: (x) => figure(x, 3), optional: true },
+  { title: "Step", value: (p) => p.step, format: count, unless: sharesBatches },
+  { title: "Loss", value: (p) => p.values[LOSS], format: (x) => figure(x, 3), optional: true, unless: sharesBatches },
   { title: "Accuracy", value: (p) => p.values[ACCURACY], format: (x) => figure(x, 3), optional: true },
-  { title: "Time/step", value: (p) => p.step_s || null, format: seconds },
-  { title: "Steps/s", value: (p) => p.values[RATE], format: (x) => figure(x, 3) },
-  { title: "Portion", value: (p) => p.sharing?.portion_ratio, format: percent, optional: true },
+  { title: "Time/step", value: (p) => p.step_s || null, format: seconds, unless: sharesBatches },
+  { title: "Steps/s", value: (p) => p.values[RATE], format: (x) => figure(x, 3), unless: sharesBatches },
+  { title: "Rows of each batch", value: (p) => p.sharing?.portion_ratio, format: percent, optional: true },
   { title: "Computing", value: (p) => p.sharing?.computing_ratio, format: percent, optional: true },
-  { title: "Waiting", value: (p) => p.values[WAITING], format: percent },
+  { title: "Waiting", value: (p) => p.values[WAITING], format: percent, unless: (mesh) => mesh.plain && mesh.ended !== "" },
   { title: "Exchanging", value: (p) => p.sharing?.exchanging_ratio, format: percent, optional: true },
-  { title: "Influence", value: (p) => p.influence || null, format: share },
+  { title: "Influence", value: (p) => p.influence || null, format: share, unless: (mesh) => mesh.plain },
 ];
 
 /** Keeps the small shares of a large mesh apart. @param {number?} x */
@@ -77,7 +84,8 @@ function fillRow(row, p, mesh) {
   const [name, status] = row.querySelectorAll("span"), box = /** @type {any} */ (row.querySelector("input"));
   box.checked = state.selected.has(p.id);
   box.style.accentColor = box.checked ? `var(--${state.selected.get(p.id)})` : "";
-  setText(name, p.self ? `${p.name} (this agent)` : p.name);
+  const remark = p.speaks ? " (speaker)" : p.self && !mesh.peers.some((other) => other.speaks) ? " (this agent)" : "";
+  setText(name, p.name + remark);
   name.title = `${p.name}, peer ${p.id}`;
   setText(status, p.slowed && p.state !== "gone" ? `${p.state}, slowed ${figure(p.slowed, 2)}x` : p.state);
   row.cells[1].className = p.state;
@@ -119,15 +127,23 @@ export function drawPeers(mesh) {
     return [p.id, row];
   }));
   arrange(table.tBodies[0], [...rows.values()]);
-  const hidden = columns.map((c) => Boolean(c.optional) && mesh.peers.every((p) => c.value(p) == null));
+  const hidden = columns.map((c) =>
+    Boolean(c.unless?.(mesh) || (c.optional && mesh.peers.every((p) => c.value(p) == null))));
   hidden.push(!mesh.run.actions);
   for (const row of table.rows) hidden.forEach((hide, i) => (row.cells[i].hidden = hide));
   columns.forEach((_, i) =>
     (table.rows[0].cells[i].ariaSort = i !== sorting.column ? null : sorting.sign > 0 ? "ascending" : "descending"));
   const cut = peers.length < mesh.peers.length ? `The first ${MAX_ROWS} of ${count(mesh.peers.length)} peers. ` : "";
-  setText(find("#peers-note"),
-    `${cut}Select a peer to see its curves and links. Influence is a peer's share in the mixes of the others.`);
+  setText(find("#peers-note"), `${cut}Select a peer to see its curves and links. ${explainColumns(mesh)}`);
   drawLinks(mesh);
+}
+
+/** @param {Mesh} mesh */
+function explainColumns(mesh) {
+  if (mesh.peers.some((p) => p.sharing)) {
+    return "A faster peer takes more rows. The last three columns are shares of its time.";
+  }
+  return mesh.plain ? "" : "Influence is a peer's share in the mixes of the others.";
 }
 
 /** @param {Mesh} mesh */
@@ -136,9 +152,10 @@ function drawLinks(mesh) {
   find("#links").hidden = !p;
   if (!p) return;
   setText(find("#links-title"), p.links.length > 0 ? `Links of ${p.name}` : `${p.name} reports no links`);
+  find("#links .scroll").hidden = p.links.length === 0;
   const lines = p.links.map((l) => {
     const shares = [l.averaged, l.fresh, l.influence].map((x) => (l.role === "down" || l.role === "linked" ? null : x));
-    return [mesh.peers[l.to].name, l.role, l.path ?? "-", ...shares.map(percent)];
+    return [mesh.peers[l.to].name, shownRole(l.role), l.path ?? "-", ...shares.map(percent)];
   });
   setRows(find("#links table"), lines.sort((a, b) => collator.compare(a[0], b[0])));
 }

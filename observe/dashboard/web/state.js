@@ -3,8 +3,8 @@
 /**
  * @typedef {(number | null)[]} Curve
  * @typedef {{to: number, role: string, path?: string, averaged: number?, fresh: number?, influence: number?}} Link
- * @typedef {{id: string, name: string, state: string, self?: boolean, slowed?: number, step: number, step_s: number?,
- *   influence: number?, values: Record<string, number?>, links: Link[], sharing?: Sharing}} Peer
+ * @typedef {{id: string, name: string, state: string, self?: boolean, speaks?: boolean, slowed?: number, step: number,
+ *   step_s: number?, influence: number?, values: Record<string, number?>, links: Link[], sharing?: Sharing}} Peer
  * @typedef {{portion_ratio: number, computing_ratio: number, exchanging_ratio: number}} Sharing
  * @typedef {{name: string, label?: string, recipe: string, topology: string, virtual?: boolean,
  *   note?: string, actions?: string[]}} Run
@@ -12,7 +12,7 @@
  * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number,
  *   combined_speed?: number, exchange_steps?: number, sum_bits?: number}} Progress
  * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
- *   warnings: Warning[], progress?: Progress, scores?: Scores}} Mesh
+ *   warnings: Warning[], progress?: Progress, scores?: Scores, plain?: boolean}} Mesh
  * @typedef {{rows: number, loss?: number, accuracy?: number, rmse?: number}} Score
  * @typedef {Score & {sites: (Score & {name: string, earlier?: boolean})[],
  *   classes: {name: string, rows: number, recall: number | null}[]}} Scores
@@ -123,6 +123,9 @@ export function toggle(id) {
   }
   state.changed();
 }
+
+/** Reports whether the peers share each batch. They then have one loss and one rate of steps. @param {Mesh?} mesh */
+export const sharesBatches = (mesh) => Boolean(mesh?.progress?.sum_bits);
 
 /** Returns the selected peers in order of selection. @param {Mesh} mesh @returns {Peer[]} */
 export const selectedPeers = (mesh) => [...state.selected.keys()].flatMap((id) => mesh.peers.filter((p) => p.id === id));
