@@ -31,7 +31,7 @@ func TestAPeerJoinsARunByInvitation(t *testing.T) {
 
 	other := t.TempDir()
 	w.write(filepath.Join(other, "train.py"), lineScript+`print("speaks:", starling.speaks())`)
-	out, err := shell(other, "export HOLD=none; "+strings.TrimSpace(printed)+
+	out, err := shell(other, "export HOLD=none; starling join "+strings.Fields(printed)[2]+
 		" --port 0 --listen /ip4/127.0.0.1/tcp/0 --set network.discovery.mdns=false -- "+w.python+" train.py")
 	if err != nil || !strings.Contains(out, "speaks: False") {
 		t.Fatalf("%v:\n%s", err, out)
