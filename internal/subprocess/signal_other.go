@@ -61,6 +61,9 @@ func UserSignals() (signals <-chan os.Signal, stop func()) { return nil, func() 
 // Terminated reports false: this system has no SIGTERM.
 func Terminated(error) bool { return false }
 
+// Killed reports false: this system has no SIGKILL.
+func Killed(error) bool { return false }
+
 // End kills a child.
 func End(child *exec.Cmd, sig Signal) error { return send(child, sig) }
 

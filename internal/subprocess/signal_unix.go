@@ -32,13 +32,18 @@ func UserSignals() (signals <-chan os.Signal, stop func()) {
 
 // Terminated reports whether an error of exec.Cmd.Wait means that SIGTERM ended the child, or the program that it ran
 // as a shell.
-func Terminated(err error) bool {
+func Terminated(err error) bool { return endedBy(err, Terminate) }
+
+// Killed is Terminated for SIGKILL.
+func Killed(err error) bool { return endedBy(err, Kill) }
+
+func endedBy(err error, sig Signal) bool {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
 		return false
 	}
 	status, ok := exit.Sys().(syscall.WaitStatus)
-	return ok && status.Signaled() && status.Signal() == Terminate || exit.ExitCode() == 128+int(Terminate)
+	return ok && status.Signaled() && status.Signal() == sig || exit.ExitCode() == 128+int(sig)
 }
 
 // End sends a signal that ends a child, and continues the child so that it acts on it even if it was stopped.

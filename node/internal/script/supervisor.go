@@ -154,7 +154,7 @@ func (s *Supervisor) run() {
 			return
 		}
 		notice.Notice{
-			Kind: notice.Crash, Label: "trainer", Cause: notice.CauseIn(stderr),
+			Kind: notice.Crash, Label: "trainer", Cause: causeOf(err, stderr),
 			Text: fmt.Sprintf("%s: %v; it starts again in %s", s, err, backoff),
 		}.Say(s.say)
 		select {

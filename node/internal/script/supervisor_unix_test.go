@@ -33,3 +33,12 @@ func TestOnlySIGTERMAwaitsTheShutdown(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastLineOfAKilledScriptIsNotItsCause(t *testing.T) {
+	const line, killed = "loading the model", "it was killed, by a user or for lack of memory"
+	for script, want := range map[string]string{"kill -KILL $$": killed, "exit 137": killed, "exit 1": line} {
+		if got := causeOf(exec.Command("sh", "-c", script).Run(), line+"\n"); got != want {
+			t.Errorf("%s: the cause is %q, want %q", script, got, want)
+		}
+	}
+}
