@@ -15,6 +15,7 @@ type timing struct {
 	recent    int                 // the number of last tasks that show the trainer's current speed
 	fixed     []protocol.Duration // see protocol.Cost
 	whole     []timedTask         // of whole micro-batches
+	next      []timedTask         // the first tasks after the last of those; see slowdown
 	callShare float64             // see stepcost.Trainer; 0: not measured
 
 	usual   float64 // see stepcost.Batch
@@ -63,13 +64,36 @@ func (t *timing) endTask(now protocol.Time, task timedTask, isWhole bool, o Offe
 	took := now.Sub(t.instructed)
 	t.overhead += max(took-task.work, 0)
 	t.staleAt = now.Add(staleAfter * (took + median(t.fixed)))
+	if isWhole {
+		t.addWhole(task, o)
+	} else if len(t.next) < timeWindow {
+		t.next = append(t.next, task)
+	}
 	t.tasks = push(t.tasks, task, shapeWindow)
 	t.recent = min(t.recent+1, timeWindow)
-	if isWhole {
-		t.whole = push(t.whole, task, timeWindow)
-	}
 	t.fitCallShare(o)
 }
+
+// addWhole first converts the earlier tasks of whole micro-batches to the trainer's current speed.
+func (t *timing) addWhole(task timedTask, o Offer) {
+	slowdown := t.slowdown(o)
+	for i, earlier := range t.whole {
+		t.whole[i].work = boundedTime(float64(earlier.work) * slowdown)
+	}
+	t.whole = push(t.whole, task, timeWindow)
+	t.next = nil
+}
+
+// slowdown returns how many times slower the trainer is than at its last task of whole micro-batches. Peers that divide
+// rows may never have such a task again, while their machines get hot or busy.
+func (t *timing) slowdown(o Offer) float64 {
+	if len(t.next) < timeWindow {
+		return 1
+	}
+	return float64(t.medianWork(t.recentTasks(), o)) / float64(t.medianWork(t.next, o))
+}
+
+func (t *timing) recentTasks() []timedTask { return t.tasks[len(t.tasks)-t.recent:] }
 
 // fitCallShare finds the share under which consecutive tasks imply the most similar speeds. Unlike a regression, that
 // is hardly affected when the speed changes.
@@ -102,14 +126,19 @@ func (t *timing) fitCallShare(o Offer) {
 func (t *timing) workOf(task timedTask, callShare float64, o Offer) protocol.Duration {
 	trainer := stepcost.Trainer{MicroBatches: o.MicroBatches, CallShare: callShare}
 	share := trainer.Share(stepcost.Batch{Parts: o.Parts(), Usual: t.usual}, task.Load)
-	return protocol.Duration(max(min(float64(task.work)/share, float64(maxTime)), 1))
+	return boundedTime(float64(task.work) / share)
+}
+
+// boundedTime returns a duration that is positive, and that other peers accept.
+func boundedTime(d float64) protocol.Duration {
+	return protocol.Duration(max(min(d, float64(maxTime)), 1))
 }
 
 // overlap returns stepcost.Trainer.Overlap.
 func (t *timing) overlap(o Offer) float64 {
 	trainer := stepcost.Trainer{MicroBatches: o.MicroBatches, CallShare: t.callShare}
 	var shares []float64
-	for _, task := range t.tasks[len(t.tasks)-t.recent:] {
+	for _, task := range t.recentTasks() {
 		lastCall := task.work.Times(trainer.LastCall(stepcost.Batch{Parts: o.Parts(), Usual: t.usual}, task.Load))
 		shares = append(shares, min(float64(task.sending)/float64(max(lastCall, 1)), 1))
 	}
@@ -119,16 +148,18 @@ func (t *timing) overlap(o Offer) float64 {
 // isStale reports whether the times may be wrong. The first task of a process often includes its warm-up.
 func (t *timing) isStale(now protocol.Time) bool { return t.recent < 2 || now >= t.staleAt }
 
-func (t *timing) speed(o Offer) Speed {
-	work := func(tasks []timedTask) protocol.Duration {
-		var times []protocol.Duration
-		for _, task := range tasks {
-			times = append(times, t.workOf(task, t.callShare, o))
-		}
-		return median(times)
+// medianWork returns the time of a usual batch that some tasks imply.
+func (t *timing) medianWork(tasks []timedTask, o Offer) protocol.Duration {
+	var times []protocol.Duration
+	for _, task := range tasks {
+		times = append(times, t.workOf(task, t.callShare, o))
 	}
+	return median(times)
+}
+
+func (t *timing) speed(o Offer) Speed {
 	s := Speed{CallShare: t.callShare, Overlap: t.overlap(o)}
-	s.Cost.Work = work(t.tasks[len(t.tasks)-t.recent:])
+	s.Cost.Work = t.medianWork(t.recentTasks(), o)
 	if len(t.fixed) > 1 {
 		s.Cost.Fixed = median(t.fixed)
 	}
@@ -136,7 +167,7 @@ func (t *timing) speed(o Offer) Speed {
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
 		s.Whole = s.Cost.Work
 	case len(t.whole) > 1:
-		s.Whole = work(t.whole)
+		s.Whole = boundedTime(float64(t.medianWork(t.whole, o)) * t.slowdown(o))
 	}
 	return s
 }

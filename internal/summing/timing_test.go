@@ -1,0 +1,39 @@
+package summing
+
+import (
+	"math"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/stepcost"
+)
+
+func TestTheTimeOfAWholeStepFollowsTheSpeedOfTheMachine(t *testing.T) {
+	offer := Offer{MicroBatches: 4, Rows: 32, Splits: true}
+	half := stepcost.Load{Calls: 2, Parts: 16}
+	var times timing
+	for _, phase := range []struct {
+		name        string
+		tasks       int
+		isWhole     bool
+		work, whole float64 // seconds
+	}{
+		{"whole micro-batches", 3, true, 1, 2},
+		{"rows that take longer than they should", 8, false, 1.5, 2},
+		{"half the speed", 3, false, 3, 4},
+		{"one more task of whole micro-batches", 1, true, 2, 4},
+		{"rows again", 5, false, 3, 4},
+		{"the first speed", 3, false, 1.5, 2},
+	} {
+		for range phase.tasks {
+			work := protocol.Second.Times(phase.work)
+			now := times.instructed.Add(work)
+			times.endTask(now, timedTask{Load: half, work: work}, phase.isWhole, offer)
+			times.instructed = now
+		}
+		got := float64(times.speed(offer).Whole) / float64(protocol.Second)
+		if math.Abs(got-phase.whole) > 1e-6 {
+			t.Errorf("after %s, a whole step takes %v s, want %v", phase.name, got, phase.whole)
+		}
+	}
+}
