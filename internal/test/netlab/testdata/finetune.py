@@ -45,6 +45,7 @@ class Progress(TrainerCallback):
         sys.stdout.flush()
 
 
+torch.set_num_threads(1)  # all hosts share the cores of one machine
 set_seed(1)
 model = Model()
 optimizer = torch.optim.SGD(
