@@ -16,7 +16,7 @@ func startNine(l *Lab) ([]*Host, time.Duration) {
 	l.t.Helper()
 	hosts := add(l, Public, Cone, Cone, Cone, Cone, Cone, Cone, Symmetric, Symmetric)
 	start(hosts)
-	return hosts, l.Wait("all have their neighbours", all(complete(hosts...), degree(6, hosts...)))
+	return hosts, l.Wait("all have their neighbours", all(complete(hosts...), degree(len(hosts)-1, hosts...)))
 }
 
 func TestNinePeers(t *testing.T) {
@@ -33,7 +33,7 @@ func TestNinePeers(t *testing.T) {
 	checkNoLinkFailed(t, killed, cones...)
 }
 
-// TestPunchKeepsLink has three peers, so the graph keeps every edge as they join, and no link has a reason to go down.
+// TestPunchKeepsLink has a full graph, which keeps every edge as peers join, so no link has a reason to go down.
 func TestPunchKeepsLink(t *testing.T) {
 	l := parallelLab(t)
 	hosts := add(l, Public, Cone, Cone)
@@ -59,9 +59,8 @@ func TestSecondRelay(t *testing.T) {
 	hosts[0].Stop(syscall.SIGKILL)
 	rest := hosts[1:]
 	l.Wait("links move to the second relay", all(each(hosts[7:9], func(_ *Host, s State) error {
-		// The dead peer may still be one of the neighbours in the graph.
-		if links := len(neighbours(s, rest)); links < 5 || links < s.Degree-1 {
-			return fmt.Errorf("%d of %d neighbours", links, s.Degree)
+		if links := len(neighbours(s, rest)); links < len(rest)-1 {
+			return fmt.Errorf("%d of %d neighbours", links, len(rest)-1)
 		}
 		return nil
 	}), averaging(time.Now().Add(time.Second), rest...)))
