@@ -32,7 +32,10 @@ func (s *Store) Keep(permanent bool) (string, error) {
 		}
 		return "", fmt.Errorf("keep checkpoint %s: %w", s.current, err)
 	}
-	return path, s.syncDir(s.dir)
+	if err := s.syncDir(s.dir); err != nil {
+		return path, err
+	}
+	return path, s.pruneRetired()
 }
 
 // copyCheckpoint creates a complete copy of a checkpoint at path, or none.

@@ -32,6 +32,19 @@ func TestKeptCheckpointsOutliveLaterOnes(t *testing.T) {
 	}
 }
 
+func TestCopiesDoNotPileUpWithoutASave(t *testing.T) {
+	s := openStore(t, t.TempDir(), 2)
+	save(t, s, 10)
+	for range 4 {
+		if _, err := s.Keep(false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := aside(t, s), []string{"10-old", "10-old"}; !slices.Equal(got, want) {
+		t.Errorf("the copies are %q, want %q", got, want)
+	}
+}
+
 func TestADuplicateIsAWholeCheckpoint(t *testing.T) {
 	s, target := openStore(t, t.TempDir(), 1), t.TempDir()
 	saved := save(t, s, 10)

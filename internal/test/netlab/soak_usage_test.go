@@ -113,6 +113,7 @@ func (s *soak) sample() {
 		}
 		root := fmt.Sprintf("/proc/%d/root", h.init.Process.Pid)
 		checkpoints, _ := filepath.Glob(filepath.Join(h.Home, ".starling/*/*/*/checkpoints/*"))
+		checkpoints = slices.DeleteFunc(checkpoints, func(name string) bool { return filepath.Base(name) == ".lock" })
 		if len(checkpoints) > maxCheckpoints {
 			s.t.Fatalf("%s has the checkpoints %q, want at most %d", h.Name, checkpoints, maxCheckpoints)
 		}
