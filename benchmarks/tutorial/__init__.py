@@ -1,0 +1,1 @@
+"""The benchmark of the fine-tune in the tutorial."""
