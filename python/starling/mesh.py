@@ -151,6 +151,8 @@ class Mesh:
             raise Refused("model", CAPTURED)
         self.session.slowdown.end_step()
         steps = max(steps, int(self.session.divided))  # the other peers count it, whatever the optimizer has done here
+        if self.session.sharing is not None and self.session.sharing.loads:
+            loss = self.session.loss = None
         try:
             fields = self.session.before_turn(steps)
         except Refused as error:

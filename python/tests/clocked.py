@@ -13,6 +13,8 @@ class Run:
     def __init__(self, advance, start, tasks=None):
         self.tasks = tasks
         self.offers = []
+        self.states = []  # that the script has given, if gives is set
+        self.gives = False
         self.peers = 1  # of which the script is the last
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
@@ -24,12 +26,14 @@ class Run:
         return {"data": {"shards": [self.peers - 1], "of": self.peers}} if self.peers > 1 else {}
 
     def instruct(self, kind, blob, vector, **fields):
-        """Give this peer the ranges of tasks(step) and then their sum. tasks may also return an action."""
+        """Give this peer the ranges of tasks(step) and then their sum. tasks may also return an action or an answer."""
         if kind == "begin":
             self.offers.append(fields)
             self.left, self.sum = self.tasks(fields["step"]), 0
             if isinstance(self.left, str):
                 return {"action": self.left}
+            if isinstance(self.left, dict):
+                return self.left
             if "probe" not in fields:
                 return {"action": "describe"}
         else:
@@ -42,10 +46,14 @@ class Run:
                 return {"action": "train", "bits": 32, "task": {"count": count}, "calls": task, "trims": True}
             return {"action": "train", "bits": 32, "task": dict(zip(("first", "count"), task))}
         np.frombuffer(vector, np.float32)[:] = self.sum
-        return {"action": "apply", "bits": 32, "head": {key: self.offers[-1][key] + 1 for key in ("step", "depth")}}
+        head = {key: self.offers[-1][key] + 1 for key in ("step", "depth")}
+        return {"action": "apply", "bits": 32, "head": head, "give": self.gives}
 
     def take_part(self, kind, blob, again=False):
-        self.parts = [] if again else [*self.parts, bytes(blob)]
+        if kind == "give":
+            self.states.append(bytearray().join(blob))
+        else:
+            self.parts = [] if again else [*self.parts, bytes(blob)]
 
     def talk(self, a):
         sharing = {"sharing": True, "sums": True} if self.tasks else {}

@@ -224,6 +224,11 @@ class Sharing:
         """Whether other peers have a part in the current step."""
         return isinstance(self.step, SharedStep)
 
+    @property
+    def loads(self) -> bool:
+        """Whether the current step only takes the state of another peer, and therefore has no loss."""
+        return isinstance(self.step, SharedStep) and self.step.answer["action"] == "load"
+
     def before_optimizer(self) -> None:
         """Complete the gradient, if the loop has had no earlier occasion."""
         if self.step is not None:

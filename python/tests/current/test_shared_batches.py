@@ -1,5 +1,7 @@
 """The Trainer of Hugging Face trains its portion of each batch."""
 
+from functools import partial
+
 import datasets
 import pytest
 import tokenizers
@@ -19,7 +21,7 @@ OPTIONS = {"gradient_accumulation_steps": 4, "save_strategy": "no", "max_steps":
 def train(tmp_path_factory, monkeypatch):
     """Train with an agent that gives the tasks of each step or, for None, without Starling."""
 
-    def run(tasks, make=trainer_of, start=0, advance=1, resume=None, **options):
+    def run(tasks, make=trainer_of, start=0, advance=1, resume=None, gives=False, **options):
         folder = tmp_path_factory.mktemp("peer")
         monkeypatch.chdir(folder)
         trainer = make(**{**OPTIONS, **options})
@@ -28,8 +30,9 @@ def train(tmp_path_factory, monkeypatch):
             trainer.train()
         else:
             with clocked(folder, monkeypatch, advance, start, tasks=tasks) as agent:
+                agent.gives = gives
                 trainer.train(resume)
-            trainer.messages = agent.steps
+            trainer.messages, trainer.states = agent.steps, agent.states
         trainer.folder = folder
         return trainer
 
@@ -144,6 +147,23 @@ def assert_same(shared, alone):
 @pytest.mark.parametrize("start", [3, 16])
 def test_a_joining_peer_reads_the_batch_of_the_run(train, start):
     assert batches(train(always((0, 16)), start=start)) == batches(train(None))[start:]
+
+
+BY_STEPS = {"logging_steps": 5, "eval_strategy": "steps", "eval_steps": 4}
+BY_EPOCHS = {"logging_strategy": "epoch", "eval_strategy": "epoch"}
+
+
+@pytest.mark.parametrize("periods", [BY_STEPS, BY_EPOCHS])
+@pytest.mark.parametrize("head", [10, 13, 14])
+def test_a_peer_that_takes_the_state_of_another_has_the_log_of_the_script(train, periods, head):
+    run = partial(train, data=ROWS[:102], max_steps=18, **periods)  # an epoch has 7 steps, of which the last is short
+    state = run(always((0, 16)), gives=True).states[head - 1]
+    load = {"action": "load", "state": state, "head": {"step": head, "depth": head}}
+    late, alone = run(lambda step: load if step == 2 else [(0, 16)]), run(None)
+    for key in "step", "epoch", "loss", "eval_loss":
+        got, want = ([entry.get(key, 0) for entry in each.state.log_history] for each in (late, alone))
+        assert got == pytest.approx(want, rel=1e-4), key
+    assert ["loss" in body for body in late.messages[:4]] == [True, True, False, True]
 
 
 def test_a_peer_with_smaller_micro_batches_trains_the_same_rows(train):

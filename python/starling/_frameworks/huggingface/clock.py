@@ -6,6 +6,7 @@ import logging
 import math
 from collections.abc import Callable, Sized
 from contextlib import suppress
+from itertools import takewhile
 from typing import Any
 
 from ..._clock import rates
@@ -28,6 +29,13 @@ def can_follow(args: Any, optimizer: Any) -> bool:
     return not in_backward and rates.adjustable([optimizer])
 
 
+def _is_logged(state: Any, prefix: str, interval: int) -> bool:
+    """Report whether the log has the latest figure that was due. It then came with the state of another peer."""
+    due = state.global_step - state.global_step % (interval or 1)
+    since = takewhile(lambda entry: entry.get("step", 0) >= due, reversed(state.log_history))
+    return any(name.startswith(prefix) for entry in since for name in entry)
+
+
 class TrainerClock:
     """The clock of one call of train.
 
@@ -45,10 +53,11 @@ class TrainerClock:
         self._scheduler = given["lr_scheduler"]
         if type(self._scheduler).__name__ == "DeepSpeedSchedulerWrapper":  # its step does nothing
             self._scheduler = self._scheduler.scheduler
-        self._per_epoch = 0  # unknown for a stream
+        self._micro_batches = 0  # of an epoch; unknown for a stream
         if isinstance(given["train_dataloader"], Sized):
             with suppress(TypeError):
-                self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
+                self._micro_batches = len(given["train_dataloader"])
+        self._per_epoch = math.ceil(self._micro_batches / args.gradient_accumulation_steps)
         self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
         self._numbering = Numbering()
         self._held = 0  # steps by which global_step has stopped short of the run, for a checkpoint
@@ -102,9 +111,11 @@ class TrainerClock:
         def passed(interval: int) -> bool:
             return bool(interval and interval > 0 and state.global_step // interval > before // interval)
 
-        args, may_evaluate = self._args, self._args.eval_delay <= state.global_step
+        args = self._args
+        may_log = not _is_logged(state, "loss", state.logging_steps)
+        may_evaluate = args.eval_delay <= state.global_step and (last or self._needs_scores(state, state.eval_steps))
         for flag, strategy, interval, at_end, allowed in (
-            ("should_log", args.logging_strategy, state.logging_steps, False, True),
+            ("should_log", args.logging_strategy, state.logging_steps, False, may_log),
             ("should_evaluate", args.eval_strategy, state.eval_steps, last, may_evaluate),
             ("should_save", args.save_strategy, state.save_steps, last, True),
         ):
@@ -147,12 +158,19 @@ class TrainerClock:
 
     def _request_epoch_work(self, state: Any, control: Any, wanted: bool) -> None:
         if self._args.logging_strategy == "epoch":
-            control.should_log = wanted
+            control.should_log = wanted and not _is_logged(state, "loss", self._per_epoch)
         if self._args.eval_strategy == "epoch":
-            control.should_evaluate = wanted and self._args.eval_delay <= state.epoch
+            may_evaluate = self._args.eval_delay <= state.epoch and self._needs_scores(state, self._per_epoch)
+            control.should_evaluate = wanted and may_evaluate
         if self._args.save_strategy == "epoch":
             control.should_save = wanted
 
+    def _needs_scores(self, state: Any, interval: int) -> bool:
+        """Report whether an evaluation that was due is still needed. Only this peer can score its own checkpoint."""
+        ranks_checkpoints = self._args.load_best_model_at_end or self._args.save_strategy == "best"
+        return ranks_checkpoints or not _is_logged(state, "eval_", interval)
+
     def _set_epoch(self, state: Any) -> None:
         if self._per_epoch:
-            state.epoch = state.global_step / self._per_epoch
+            epochs, steps = divmod(state.global_step, self._per_epoch)
+            state.epoch = epochs + steps * self._args.gradient_accumulation_steps / self._micro_batches

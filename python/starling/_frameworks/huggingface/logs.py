@@ -84,6 +84,8 @@ class Logs:
             total.fill_(self._loaded)
             self._loaded = None
             args = (total, None, *args[2:])[: len(args)]  # the norm of the gradient is unknown
+            if "learning_rate" in options:
+                options["learning_rate"] = None  # the Trainer has read it before the schedule moved
         result = log(*args, **options)
         self._unlogged = total.clone()
         return result
