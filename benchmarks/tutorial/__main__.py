@@ -41,7 +41,12 @@ CASES = {
     "unpaced": Case("two cores", (0, 0)),
 }
 SYSTEMS = {"starling": "Starling", "alone": "one machine", "torchrun": "torchrun"}  # with their labels
-ENVIRONMENT = {**agents.ENVIRONMENT, "GLOO_SOCKET_IFNAME": "lo", "TOKENIZERS_PARALLELISM": "false"}
+ENVIRONMENT = {
+    **agents.ENVIRONMENT,
+    "GLOO_SOCKET_IFNAME": "lo",
+    "TOKENIZERS_PARALLELISM": "false",
+    "TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1",  # or torchrun's new processes read the addresses of the dead ones
+}
 
 
 def command_of(system: str, case: Case, shared: str, binary: str) -> list[str]:
