@@ -23,7 +23,8 @@ const limit = 2 * time.Minute
 type reader struct {
 	ctx       context.Context
 	dir       string
-	installed string // directory of the binary
+	installed string        // directory of the binary
+	patience  time.Duration // that output adds to limit
 }
 
 // newReader creates the directory with the files that pages assume: manifests, scripts and CSV files.
@@ -98,7 +99,7 @@ func (r *reader) run(text string) error { return r.shell(r.dir, text) }
 
 // output runs text in the reader's folder and returns what it prints.
 func (r *reader) output(text string) (string, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, limit)
+	ctx, cancel := context.WithTimeout(r.ctx, limit+r.patience)
 	defer cancel()
 	cmd := r.process(ctx, r.dir, text)
 	var stderr bytes.Buffer
