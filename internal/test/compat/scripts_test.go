@@ -47,12 +47,7 @@ func TestInPlaceCheckpointResumes(t *testing.T) {
 func TestAdapterCheckpointResumes(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
-	interpreter, err := filepath.Abs(root + "/bin/current/bin/python")
-	check(t, err)
-	if _, err := os.Stat(interpreter); err != nil && os.Getenv("REQUIRE_TOOLS") == "" {
-		t.Skip("needs peft: .ci/run libraries installs it")
-	}
-	checkScriptResumes(t, interpreter, stored(t, second, "lora"), "BEGINS - 3.37661")
+	checkScriptResumes(t, testkit.CurrentPython(t, root), stored(t, second, "lora"), "BEGINS - 3.37661")
 }
 
 // One of two peers was stopped half-way. Its script prints the run's position, its optimizer's step, its learning rate

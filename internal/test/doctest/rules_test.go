@@ -187,7 +187,7 @@ func (r *reader) exact(c command) error {
 	if err != nil || len(c.sample) == 0 || runtime.GOARCH != "amd64" {
 		return err // other machines may round differently
 	}
-	want := regexp.QuoteMeta(strings.Join(c.sample, "\n")) + `\n*`
+	want := regexp.QuoteMeta(strings.Join(c.sample, "\n")+"\n") + `\n*`
 	want = `\A` + strings.ReplaceAll(want, `\.\.\.`+"\n", `(.*\n)*`) + `\z`
 	if !regexp.MustCompile(want).MatchString(out) {
 		return fmt.Errorf("it prints\n%s\nand the page says\n%s", out, strings.Join(c.sample, "\n"))

@@ -45,7 +45,7 @@ func TestTutorial(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.LocalSSH(t, bin)
-	python := testkit.Python(t, "transformers", "accelerate", "peft")
+	python := testkit.CurrentPython(t, root())
 	testkit.WriteProgram(t, filepath.Join(bin, "python3"), "#!/bin/sh\nexec '"+python+"' \"$@\"\n")
 	testkit.WriteProgram(t, filepath.Join(bin, "pkill"), killOwnScript)
 	setting := "export PATH='" + bin + "':$PATH; "

@@ -3,6 +3,7 @@ package testkit
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -34,4 +35,18 @@ func Python(t testing.TB, modules ...string) string {
 	}
 	give("no Python with %s:\n%s", strings.Join(modules, ", "), strings.Join(lacks, "\n"))
 	return ""
+}
+
+// CurrentPython returns the interpreter with the current Hugging Face libraries in the clone at root. If it is missing,
+// the test is skipped unless REQUIRE_TOOLS is set.
+func CurrentPython(t testing.TB, root string) string {
+	t.Helper()
+	interpreter, err := filepath.Abs(filepath.Join(root, "bin/current/bin/python"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(interpreter); err != nil && os.Getenv("REQUIRE_TOOLS") == "" {
+		t.Skip("needs transformers and peft: .ci/run libraries installs them")
+	}
+	return interpreter
 }
