@@ -31,7 +31,8 @@ def can_follow(args: Any, optimizer: Any) -> bool:
 
 def _is_logged(state: Any, prefix: str, interval: int) -> bool:
     """Report whether the log has the latest figure that was due. It then came with the state of another peer."""
-    due = state.global_step - state.global_step % (interval or 1)
+    step = int(state.global_step)  # a number that stands for skipped steps has other remainders
+    due = step - step % (interval or 1)
     since = takewhile(lambda entry: entry.get("step", 0) >= due, reversed(state.log_history))
     return any(name.startswith(prefix) for entry in since for name in entry)
 
