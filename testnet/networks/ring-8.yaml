@@ -21,7 +21,7 @@ train:
   recipe: auto
   goal: sooner
   compress: true
-  lr: 0.3
+  lr: 0.8
   stop: {time: 12s, target: {metric: eval/accuracy, at_least: 0.95}}
 
 expect:
