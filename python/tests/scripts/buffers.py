@@ -36,7 +36,7 @@ class Model(nn.Module):
 
 def show(when):
     tensors = {**dict(model.named_buffers()), "teacher": model.teacher}
-    print(when, json.dumps({name: t.tolist() for name, t in tensors.items()}) + "\n", end="", flush=True)
+    print(when + " " + json.dumps({name: t.tolist() for name, t in tensors.items()}) + "\n", end="", flush=True)
 
 
 model = Model()
