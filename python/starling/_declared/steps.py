@@ -118,7 +118,7 @@ class Steps:
     @property
     def is_replaced(self) -> bool:
         """Whether the step has no sum, because this peer has fallen behind and takes the state of another."""
-        return isinstance(self._step, SharedStep) and self._step.answer["action"] == "load"
+        return isinstance(self._step, SharedStep) and self._step.loads
 
     def after_backward(self) -> None:
         """Stop timing the task. An evaluation may come before its next batch."""

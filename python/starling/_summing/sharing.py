@@ -214,7 +214,7 @@ class Sharing:
             self._continues = "head" in step.answer and self._pass_state(step.answer)
 
     def _keep_copy(self) -> None:
-        if isinstance(self.step, SharedStep) and self.step.answer["action"] == "load":
+        if isinstance(self.step, SharedStep) and self.step.loads:
             self._copy = self.step.answer
 
     # The session calls these.
@@ -227,7 +227,7 @@ class Sharing:
     @property
     def loads(self) -> bool:
         """Whether the current step only takes the state of another peer, and therefore has no loss."""
-        return isinstance(self.step, SharedStep) and self.step.answer["action"] == "load"
+        return isinstance(self.step, SharedStep) and self.step.loads
 
     def before_optimizer(self) -> None:
         """Complete the gradient, if the loop has had no earlier occasion."""

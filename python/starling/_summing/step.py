@@ -167,6 +167,11 @@ class SharedStep(Step):
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
 
+    @property
+    def loads(self) -> bool:
+        """Whether the agent has told this peer to take the state of another in place of the step."""
+        return bool(self.answer["action"] == "load")
+
     def begin(self, answer: dict[str, Any], seed: str) -> None:
         """Carry out the first instruction. seed is the same at all peers."""
         self._seed = seed
