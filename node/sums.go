@@ -12,10 +12,10 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/floats"
-	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/internal/notice"
-	"github.com/starling-ml/starling/internal/summing"
 	"github.com/starling-ml/starling/node/internal/sums"
 	"github.com/starling-ml/starling/node/internal/worker"
 )

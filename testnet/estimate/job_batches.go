@@ -3,8 +3,8 @@ package estimate
 import (
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 // turnTime is the seconds that the agents' turns and the latency of a local network add to a shared step.

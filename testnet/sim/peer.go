@@ -7,7 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
 )

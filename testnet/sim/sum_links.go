@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 // sumLink is the reliable stream on which two peers sum gradients. It is up at a peer whose sums.links has it.

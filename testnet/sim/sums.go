@@ -7,7 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 // sums is the state of a running peer that may share batches.

@@ -116,7 +116,7 @@ func TestImportsBetweenFoldersRunOneWay(t *testing.T) {
 	t.Parallel()
 	layer := func(pkg string) int {
 		folder, _, _ := strings.Cut(pkg, "/")
-		return max(slices.Index(layers, folder), slices.Index(layers, pkg))
+		return max(slices.Index(layers, folder), slices.Index(layers, path.Dir(pkg)))
 	}
 	for _, name := range sortedPackages() {
 		if layer(name) < 0 {

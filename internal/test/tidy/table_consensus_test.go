@@ -37,17 +37,17 @@ var consensusRules = map[string]importRule{
 		why:  "the store knows where parameters are, and nothing of peers or time",
 		pure: true,
 	},
-	"internal/gradient": {pure: true, may: []string{"vec", "internal/floats"}, why: "a code knows no peers"},
-	"internal/stepcost": {
+	"internal/batches/gradient": {pure: true, may: []string{"vec", "internal/floats"}, why: "a code knows no peers"},
+	"internal/batches/stepcost": {
 		pure: true,
-		may:  []string{"consensus/protocol", "consensus/shard", "internal/gradient"},
+		may:  []string{"consensus/protocol", "consensus/shard", "internal/batches/gradient"},
 		why:  "agents and estimates use one model",
 	},
-	"internal/summing": {
+	"internal/batches/summing": {
 		pure: true,
 		may: []string{
-			"consensus/protocol", "consensus/shard", "train", "vec", "internal/seed", "internal/floats", "internal/gradient",
-			"internal/stepcost",
+			"consensus/protocol", "consensus/shard", "train", "vec", "internal/seed", "internal/floats",
+			"internal/batches/gradient", "internal/batches/stepcost",
 		},
 		why: "both drivers run it beside the lifecycle",
 	},

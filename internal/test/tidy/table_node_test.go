@@ -38,7 +38,7 @@ var nodeRules = map[string]importRule{
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/sums": {
-		may:    []string{"consensus/protocol", "internal/summing", "internal/frame"},
+		may:    []string{"consensus/protocol", "internal/batches/summing", "internal/frame"},
 		others: []string{"go.uber.org/zap"},
 		why:    "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
 	},
@@ -55,7 +55,7 @@ var nodeRules = map[string]importRule{
 			"internal/notice",
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
 			"consensus/fragment", "consensus/protocol", "node/checkpoint", "consensus/retention", "internal/cores",
-			"internal/sequence", "internal/summing", "node/internal/sums",
+			"internal/sequence", "internal/batches/summing", "node/internal/sums",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},
@@ -68,7 +68,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node/internal/report": {
 		may: []string{
-			"internal/notice", "internal/summing", "internal/gradient",
+			"internal/notice", "internal/batches/summing", "internal/batches/gradient",
 			"consensus", "gossip", "observe", "train", "train/task", "settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
 			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol",
@@ -77,8 +77,8 @@ var nodeRules = map[string]importRule{
 	},
 	"node": {
 		may: []string{
-			"internal/notice", "internal/sequence", "internal/environ", "internal/summing", "internal/floats",
-			"internal/gradient",
+			"internal/notice", "internal/sequence", "internal/environ", "internal/batches/summing", "internal/floats",
+			"internal/batches/gradient",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard", "consensus/protocol",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",

@@ -17,8 +17,7 @@ const gonum = "gonum.org/v1/gonum/"
 // layers orders the top-level folders. A package imports only from its own folder and from earlier ones.
 var layers = []string{
 	"python", "internal", "vec", "topology", "consensus", "wire", "train",
-	"internal/gradient", "internal/stepcost", "internal/summing",
-	"settings", "observe", "gossip", "node",
+	"internal/batches", "settings", "observe", "gossip", "node",
 	"testnet", "cmd", "examples", "scripts", "deploy",
 }
 

@@ -77,7 +77,7 @@ var testnetRules = map[string]importRule{
 	"testnet/sim": {
 		may: []string{
 			"consensus", "consensus/fragment", "consensus/protocol", "topology", "train", "wire", "vec", "observe",
-			"consensus/lifecycle", "consensus/lineage", "internal/seed", "internal/summing",
+			"consensus/lifecycle", "consensus/lineage", "internal/seed", "internal/batches/summing",
 		},
 		why: "a simulation must run without sockets, on the same state machine as a real peer",
 	},
@@ -101,7 +101,7 @@ var testnetRules = map[string]importRule{
 		may: []string{
 			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
 			"internal/hint", "settings", "consensus/job", "consensus/fragment", "consensus/protocol", "consensus/shard",
-			"internal/stepcost", "internal/gradient",
+			"internal/batches/stepcost", "internal/batches/gradient",
 		},
 		why: "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},

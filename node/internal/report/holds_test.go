@@ -7,8 +7,8 @@ import (
 
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/node/internal/worker"
 )
 

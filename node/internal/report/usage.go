@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/notice"
-	"github.com/starling-ml/starling/internal/summing"
 	"github.com/starling-ml/starling/observe"
 )
 

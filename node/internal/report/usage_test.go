@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/observe"
 )

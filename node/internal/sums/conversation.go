@@ -1,6 +1,6 @@
 package sums
 
-import "github.com/starling-ml/starling/internal/summing"
+import "github.com/starling-ml/starling/internal/batches/summing"
 
 // Conversation is a trainer's access to a hub. A later one replaces it.
 type Conversation struct {

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 // Dial opens a stream to a neighbour's Hub.Serve.

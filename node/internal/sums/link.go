@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 // link is one stream to a neighbour. The machine knows it while it is in Hub.links.

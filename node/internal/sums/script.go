@@ -8,8 +8,8 @@ import (
 	"io"
 	"net"
 
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/frame"
-	"github.com/starling-ml/starling/internal/summing"
 )
 
 const maxBody = 1 << 16

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 func TestAScriptsMessageOutsideTheLimitsEndsItsConnection(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/summing"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/node/internal/sums"
 )
 

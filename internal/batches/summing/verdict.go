@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 // verdict is one peer's experience with sharing. The obstacle of any peer stops all.

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 	"github.com/starling-ml/starling/internal/floats"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/stepcost"
 )
 
 const (

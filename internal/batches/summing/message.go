@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 // Message is sent from one peer to another. It is one of Status, Chunk, Filler, Ask, Answer and Copy.

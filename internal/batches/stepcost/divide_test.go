@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // randomStep has equal peers, whose whole step takes 8 s.

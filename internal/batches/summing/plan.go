@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // agenda is the leader's record of a round. It never withdraws a late task: backups train the same parts, and the first

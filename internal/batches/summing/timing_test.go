@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 func TestTheTimeOfAWholeStepFollowsTheSpeedOfTheMachine(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // Config configures a Machine.

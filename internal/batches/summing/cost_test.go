@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 

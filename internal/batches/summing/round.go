@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // round is the work on the sum that follows the head.

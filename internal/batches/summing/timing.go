@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 // timing holds the times of a trainer's last tasks. Their medians ignore a step that includes an evaluation.

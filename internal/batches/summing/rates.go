@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // meter times what arrives on one link.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/floats"
-	"github.com/starling-ml/starling/internal/gradient"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
 )

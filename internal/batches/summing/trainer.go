@@ -2,7 +2,7 @@ package summing
 
 import (
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // trainer is what a peer knows about its trainer besides the fields of its Status. Their conversation about a step is

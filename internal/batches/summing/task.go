@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 // draft is the gradient of a task, as far as the trainer has sent it. It lacks its last chunk until Submit.

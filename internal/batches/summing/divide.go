@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
 // untimedWork stands for the time of a batch until a trainer has measured it. It decides only the first code, and is

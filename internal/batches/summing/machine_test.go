@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/gradient"
-	"github.com/starling-ml/starling/internal/stepcost"
+	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )

@@ -3,7 +3,7 @@ package summing
 import (
 	"slices"
 
-	"github.com/starling-ml/starling/internal/gradient"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
 // log holds the latest sums, for this peer's trainer and for peers that lag. Each follows the one before it, and the
