@@ -94,3 +94,31 @@ func codecKernels(dst, x, base []float32) []timedKernel {
 		{"4bit-add", 4.5, 4, groups(dst, func(i int, group *values) { LatticeAdd(group, &diff[i], 0.001) })},
 	}
 }
+
+// BenchmarkGradientCodes measures a chunk of a gradient that is in the cache.
+func BenchmarkGradientCodes(b *testing.B) {
+	r, x, sum := rand.New(rand.NewPCG(1, 0)), make([]float32, 1<<16), make([]float32, 1<<16)
+	for i := range x {
+		x[i] = float32(r.NormFloat64())
+	}
+	measure := func(name string, run func()) {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				run()
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(x)), "ns/value")
+		})
+	}
+	halves := blockCode{
+		name: "bf16", encode: AppendBF16,
+		add:   func(x []float32, frame []byte) { CombineBF16(x, x, frame) },
+		widen: func(x []float32, frame []byte) { WidenBF16(x, frame) },
+	}
+	for _, c := range append([]blockCode{halves}, blockCodes...) {
+		frame := c.encode(nil, x)
+		measure(c.name+"-encode", func() { c.encode(frame[:0], x) })
+		measure(c.name+"-add", func() { c.add(sum, frame) })
+		measure(c.name+"-decode", func() { c.widen(sum, frame) })
+	}
+	measure("float32-add", func() { Axpy(sum, 1, x) })
+}

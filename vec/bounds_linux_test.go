@@ -79,6 +79,7 @@ func TestKernelsStayWithinTheirVectors(t *testing.T) {
 				"ExpEach":      func() { ExpEach(fenced[float64](f, n)) },
 				"AppendBF16":   func() { AppendBF16(halves[:0], y) },
 				"decodeBF16":   func() { decodeBF16(x, halves) },
+				"CombineBF16":  func() { CombineBF16(x, y, halves) },
 				"AppendInt8":   func() { AppendInt8(levels[:0], y, x, 64) },
 				"decodeInt8":   func() { decodeInt8(x, y, levels, 64) },
 			} {
@@ -141,14 +142,19 @@ func TestProductStaysWithinItsMatrices(t *testing.T) {
 	}
 }
 
-func TestLevelsStayWithinTheirVectors(t *testing.T) {
-	for _, f := range []fence{{t, false}, {t, true}} {
-		x, frame := fenced[float32](f, 3*LevelBlock), f.bytes(3*LevelBytes)
-		if faults(func() { AppendLevels(frame[:0], x) }) {
-			t.Errorf("AppendLevels leaves its vectors (fence after them: %t)", f.after)
-		}
-		if faults(func() { AddLevels(x, frame) }) {
-			t.Errorf("AddLevels leaves its vectors (fence after them: %t)", f.after)
+func TestBlockCodesStayWithinTheirVectors(t *testing.T) {
+	for _, c := range blockCodes {
+		for _, blocks := range []int{0, 1, 3, callValues/LevelBlock + 1} {
+			for _, f := range []fence{{t, false}, {t, true}} {
+				x, frame := fenced[float32](f, blocks*LevelBlock), f.bytes(blocks*c.bytes)
+				if faults(func() {
+					c.encode(frame[:0], x)
+					c.add(x, frame)
+					c.widen(x, frame)
+				}) {
+					t.Errorf("a kernel of %s leaves its %d blocks (fence after them: %t)", c.name, blocks, f.after)
+				}
+			}
 		}
 	}
 }

@@ -58,10 +58,27 @@ func encodeInt8AVX2(levels []byte, x, base []float32, scale float32)
 func decodeInt8AVX2(x, base []float32, levels []byte, scale float32, stream bool) (peak uint32)
 
 //go:noescape
-func encodeLevelsAVX2(levels []byte, x *[LevelBlock]float32, floor uint32)
+func combineBF16AVX2(dst, x []float32, frame []byte)
+
+// The kernels of levels and squares need a positive number of whole blocks.
 
 //go:noescape
-func addLevelsAVX2(x *[LevelBlock]float32, levels []byte, base uint32)
+func encodeLevelsAVX2(x []float32, frame []byte)
+
+//go:noescape
+func addLevelsAVX2(x []float32, frame []byte)
+
+//go:noescape
+func widenLevelsAVX2(x []float32, frame []byte)
+
+//go:noescape
+func encodeSquaresAVX2(x []float32, frame []byte)
+
+//go:noescape
+func addSquaresAVX2(x []float32, frame []byte)
+
+//go:noescape
+func widenSquaresAVX2(x []float32, frame []byte)
 
 func storeFence()
 

@@ -1363,111 +1363,1101 @@ done:
 	VZEROUPPER
 	RET
 
-// func encodeLevelsAVX2(levels []byte, x *[128]float32, floor uint32)
+// func combineBF16AVX2(dst []float32, x []float32, frame []byte)
 // Requires: AVX, AVX2, MMX+
-TEXT ·encodeLevelsAVX2(SB), NOSPLIT, $0-36
-	MOVQ         levels_len+8(FP), CX
-	XORQ         AX, AX
-	MOVQ         levels_base+0(FP), DX
-	MOVQ         x+24(FP), BX
-	VBROADCASTSS floor+32(FP), Y0
-	VBROADCASTSS absMask<>+0(SB), Y1
-	VPXOR        Y2, Y2, Y2
-	VMOVUPS      int8Order<>+0(SB), Y3
+TEXT ·combineBF16AVX2(SB), NOSPLIT, $0-72
+	MOVQ  dst_len+8(FP), CX
+	XORQ  AX, AX
+	VPXOR Y0, Y0, Y0
+	MOVQ  dst_base+0(FP), DX
+	MOVQ  x_base+24(FP), BX
+	MOVQ  frame_base+48(FP), SI
 
 turn:
-	VMOVUPS    (BX)(AX*4), Y4
-	VANDPS     Y1, Y4, Y5
-	VPSUBD     Y0, Y5, Y5
-	VPSRAD     $0x14, Y5, Y5
-	VPMAXSD    Y2, Y5, Y5
-	VPSIGND    Y4, Y5, Y5
-	VMOVUPS    32(BX)(AX*4), Y4
-	VANDPS     Y1, Y4, Y6
-	VPSUBD     Y0, Y6, Y6
-	VPSRAD     $0x14, Y6, Y6
-	VPMAXSD    Y2, Y6, Y6
-	VPSIGND    Y4, Y6, Y6
-	VPACKSSDW  Y6, Y5, Y4
-	VMOVUPS    64(BX)(AX*4), Y5
-	VANDPS     Y1, Y5, Y6
-	VPSUBD     Y0, Y6, Y6
-	VPSRAD     $0x14, Y6, Y6
-	VPMAXSD    Y2, Y6, Y6
-	VPSIGND    Y5, Y6, Y6
-	VMOVUPS    96(BX)(AX*4), Y5
-	VANDPS     Y1, Y5, Y7
-	VPSUBD     Y0, Y7, Y7
-	VPSRAD     $0x14, Y7, Y7
-	VPMAXSD    Y2, Y7, Y7
-	VPSIGND    Y5, Y7, Y7
-	VPACKSSDW  Y7, Y6, Y5
-	VPACKSSWB  Y5, Y4, Y4
-	VPERMD     Y4, Y3, Y4
-	PREFETCHT0 2048(DX)(AX*1)
-	VMOVUPS    Y4, (DX)(AX*1)
+	PREFETCHT0 2048(SI)(AX*2)
+	VMOVUPS    (SI)(AX*2), Y1
+	VPERMQ     $0xd8, Y1, Y1
+	VPUNPCKLWD Y1, Y0, Y2
+	VPUNPCKHWD Y1, Y0, Y1
+	VMOVUPS    (BX)(AX*4), Y3
+	VADDPS     Y2, Y3, Y2
+	PREFETCHT0 2048(DX)(AX*4)
+	VMOVUPS    Y2, (DX)(AX*4)
+	VMOVUPS    32(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	VMOVUPS    Y1, 32(DX)(AX*4)
+	VMOVUPS    32(SI)(AX*2), Y1
+	VPERMQ     $0xd8, Y1, Y1
+	VPUNPCKLWD Y1, Y0, Y2
+	VPUNPCKHWD Y1, Y0, Y1
+	VMOVUPS    64(BX)(AX*4), Y3
+	VADDPS     Y2, Y3, Y2
+	PREFETCHT0 2112(DX)(AX*4)
+	VMOVUPS    Y2, 64(DX)(AX*4)
+	VMOVUPS    96(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	VMOVUPS    Y1, 96(DX)(AX*4)
 	ADDQ       $0x20, AX
 	CMPQ       AX, CX
 	JLT        turn
 	VZEROUPPER
 	RET
 
-// func addLevelsAVX2(x *[128]float32, levels []byte, base uint32)
-// Requires: AVX, AVX2, MMX+
-TEXT ·addLevelsAVX2(SB), NOSPLIT, $0-36
-	MOVQ         levels_len+16(FP), CX
-	XORQ         AX, AX
-	MOVQ         levels_base+8(FP), DX
-	MOVQ         x+0(FP), BX
-	VBROADCASTSS base+32(FP), Y0
-	VBROADCASTSS absMask<>+0(SB), Y1
+DATA wordMagnitude<>+0(SB)/8, $0x7fff7fff7fff7fff
+DATA wordMagnitude<>+8(SB)/8, $0x7fff7fff7fff7fff
+DATA wordMagnitude<>+16(SB)/8, $0x7fff7fff7fff7fff
+DATA wordMagnitude<>+24(SB)/8, $0x7fff7fff7fff7fff
+GLOBL wordMagnitude<>(SB), RODATA|NOPTR, $32
 
-turn:
-	VPMOVSXBD  (DX)(AX*1), Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x14, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    (BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	PREFETCHT0 2048(BX)(AX*4)
-	VMOVUPS    Y2, (BX)(AX*4)
-	VPMOVSXBD  8(DX)(AX*1), Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x14, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    32(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	VMOVUPS    Y2, 32(BX)(AX*4)
-	VPMOVSXBD  16(DX)(AX*1), Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x14, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    64(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	PREFETCHT0 2112(BX)(AX*4)
-	VMOVUPS    Y2, 64(BX)(AX*4)
-	VPMOVSXBD  24(DX)(AX*1), Y2
-	VPABSD     Y2, Y3
-	VPSLLD     $0x14, Y3, Y4
-	VPADDD     Y0, Y4, Y4
-	VPSIGND    Y3, Y4, Y4
-	VANDNPS    Y2, Y1, Y2
-	VORPS      Y4, Y2, Y2
-	VMOVUPS    96(BX)(AX*4), Y3
-	VADDPS     Y2, Y3, Y2
-	VMOVUPS    Y2, 96(BX)(AX*4)
-	ADDQ       $0x20, AX
-	CMPQ       AX, CX
-	JLT        turn
+DATA levelSpan<>+0(SB)/8, $0x07f007f007f007f0
+DATA levelSpan<>+8(SB)/8, $0x07f007f007f007f0
+DATA levelSpan<>+16(SB)/8, $0x07f007f007f007f0
+DATA levelSpan<>+24(SB)/8, $0x07f007f007f007f0
+GLOBL levelSpan<>(SB), RODATA|NOPTR, $32
+
+DATA levelRounding<>+0(SB)/8, $0x0007000700070007
+DATA levelRounding<>+8(SB)/8, $0x0007000700070007
+DATA levelRounding<>+16(SB)/8, $0x0007000700070007
+DATA levelRounding<>+24(SB)/8, $0x0007000700070007
+GLOBL levelRounding<>(SB), RODATA|NOPTR, $32
+
+DATA allBits<>+0(SB)/8, $0xffffffffffffffff
+DATA allBits<>+8(SB)/8, $0xffffffffffffffff
+DATA allBits<>+16(SB)/8, $0xffffffffffffffff
+DATA allBits<>+24(SB)/8, $0xffffffffffffffff
+GLOBL allBits<>(SB), RODATA|NOPTR, $32
+
+DATA separate<>+0(SB)/8, $0x0705030106040200
+DATA separate<>+8(SB)/8, $0x0f0d0b090e0c0a08
+DATA separate<>+16(SB)/8, $0x0705030106040200
+DATA separate<>+24(SB)/8, $0x0f0d0b090e0c0a08
+GLOBL separate<>(SB), RODATA|NOPTR, $32
+
+// func encodeLevelsAVX2(x []float32, frame []byte)
+// Requires: AVX, AVX2, MMX+
+TEXT ·encodeLevelsAVX2(SB), NOSPLIT, $0-48
+	MOVQ    x_base+0(FP), AX
+	MOVQ    frame_base+24(FP), CX
+	MOVQ    x_len+8(FP), DX
+	LEAQ    -512(AX)(DX*4), DX
+	VMOVUPS int8Order<>+0(SB), Y0
+
+block:
+	VPXOR        Y1, Y1, Y1
+	PREFETCHT0   2048(AX)
+	VMOVUPS      2(AX), Y2
+	VPBLENDW     $0xaa, 32(AX), Y2, Y2
+	PREFETCHT0   2112(AX)
+	VMOVUPS      66(AX), Y3
+	VPBLENDW     $0xaa, 96(AX), Y3, Y3
+	VPACKSSWB    Y3, Y2, Y4
+	VPAND        wordMagnitude<>+0(SB), Y2, Y2
+	VPMAXUW      Y2, Y1, Y1
+	VPAND        wordMagnitude<>+0(SB), Y3, Y3
+	VPMAXUW      Y3, Y1, Y1
+	PREFETCHT0   2176(AX)
+	VMOVUPS      130(AX), Y5
+	VPBLENDW     $0xaa, 160(AX), Y5, Y5
+	PREFETCHT0   2240(AX)
+	VMOVUPS      194(AX), Y6
+	VPBLENDW     $0xaa, 224(AX), Y6, Y6
+	VPACKSSWB    Y6, Y5, Y7
+	VPAND        wordMagnitude<>+0(SB), Y5, Y5
+	VPMAXUW      Y5, Y1, Y1
+	VPAND        wordMagnitude<>+0(SB), Y6, Y6
+	VPMAXUW      Y6, Y1, Y1
+	PREFETCHT0   2304(AX)
+	VMOVUPS      258(AX), Y8
+	VPBLENDW     $0xaa, 288(AX), Y8, Y8
+	PREFETCHT0   2368(AX)
+	VMOVUPS      322(AX), Y9
+	VPBLENDW     $0xaa, 352(AX), Y9, Y9
+	VPACKSSWB    Y9, Y8, Y10
+	VPAND        wordMagnitude<>+0(SB), Y8, Y8
+	VPMAXUW      Y8, Y1, Y1
+	VPAND        wordMagnitude<>+0(SB), Y9, Y9
+	VPMAXUW      Y9, Y1, Y1
+	PREFETCHT0   2432(AX)
+	VMOVUPS      386(AX), Y11
+	VPBLENDW     $0xaa, 416(AX), Y11, Y11
+	PREFETCHT0   2496(AX)
+	VMOVUPS      450(AX), Y12
+	VPBLENDW     $0xaa, 480(AX), Y12, Y12
+	VPACKSSWB    Y12, Y11, Y13
+	VPAND        wordMagnitude<>+0(SB), Y11, Y11
+	VPMAXUW      Y11, Y1, Y1
+	VPAND        wordMagnitude<>+0(SB), Y12, Y12
+	VPMAXUW      Y12, Y1, Y1
+	VEXTRACTI128 $0x01, Y1, X14
+	VPMAXUW      X14, X1, X1
+	VPXOR        allBits<>+0(SB), X1, X1
+	VPHMINPOSUW  X1, X1
+	VPXOR        allBits<>+0(SB), X1, X1
+	VPSUBUSW     levelSpan<>+0(SB), X1, X1
+	VPEXTRW      $0x00, X1, (CX)
+	VPSUBW       levelRounding<>+0(SB), X1, X1
+	VPBROADCASTW X1, Y1
+	VPSUBW       Y1, Y3, Y3
+	VPSRAW       $0x04, Y3, Y3
+	VPSUBW       Y1, Y2, Y2
+	VPSRAW       $0x04, Y2, Y2
+	VPACKUSWB    Y3, Y2, Y2
+	VPSIGNB      Y4, Y2, Y2
+	VPSHUFB      separate<>+0(SB), Y2, Y2
+	VPERMD       Y2, Y0, Y2
+	PREFETCHT0   2050(CX)
+	VMOVUPS      Y2, 2(CX)
+	VPSUBW       Y1, Y6, Y2
+	VPSRAW       $0x04, Y2, Y2
+	VPSUBW       Y1, Y5, Y3
+	VPSRAW       $0x04, Y3, Y3
+	VPACKUSWB    Y2, Y3, Y2
+	VPSIGNB      Y7, Y2, Y2
+	VPSHUFB      separate<>+0(SB), Y2, Y2
+	VPERMD       Y2, Y0, Y2
+	VMOVUPS      Y2, 34(CX)
+	VPSUBW       Y1, Y9, Y2
+	VPSRAW       $0x04, Y2, Y2
+	VPSUBW       Y1, Y8, Y3
+	VPSRAW       $0x04, Y3, Y3
+	VPACKUSWB    Y2, Y3, Y2
+	VPSIGNB      Y10, Y2, Y2
+	VPSHUFB      separate<>+0(SB), Y2, Y2
+	VPERMD       Y2, Y0, Y2
+	PREFETCHT0   2114(CX)
+	VMOVUPS      Y2, 66(CX)
+	VPSUBW       Y1, Y12, Y2
+	VPSRAW       $0x04, Y2, Y2
+	VPSUBW       Y1, Y11, Y1
+	VPSRAW       $0x04, Y1, Y1
+	VPACKUSWB    Y2, Y1, Y1
+	VPSIGNB      Y13, Y1, Y1
+	VPSHUFB      separate<>+0(SB), Y1, Y1
+	VPERMD       Y1, Y0, Y1
+	VMOVUPS      Y1, 98(CX)
+	ADDQ         $0x00000200, AX
+	ADDQ         $0x00000082, CX
+	CMPQ         AX, DX
+	JLS          block
+	VZEROUPPER
+	RET
+
+DATA levelOrder<>+0(SB)/8, $0x0000000200000000
+DATA levelOrder<>+8(SB)/8, $0x0000000600000004
+DATA levelOrder<>+16(SB)/8, $0x0000000300000001
+DATA levelOrder<>+24(SB)/8, $0x0000000700000005
+GLOBL levelOrder<>(SB), RODATA|NOPTR, $32
+
+// func addLevelsAVX2(x []float32, frame []byte)
+// Requires: AVX, AVX2, MMX+
+TEXT ·addLevelsAVX2(SB), NOSPLIT, $0-48
+	MOVQ         x_base+0(FP), AX
+	MOVQ         frame_base+24(FP), CX
+	MOVQ         x_len+8(FP), DX
+	LEAQ         -512(AX)(DX*4), DX
+	VMOVUPS      levelOrder<>+0(SB), Y0
+	MOVL         $0x80008000, BX
+	VMOVD        BX, X1
+	VBROADCASTSS X1, Y1
+	VPXOR        Y2, Y2, Y2
+
+block:
+	VPBROADCASTW (CX), Y3
+	PREFETCHT0   2050(CX)
+	VMOVUPS      2(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VMOVUPS      (AX), Y7
+	VADDPS       Y6, Y7, Y6
+	PREFETCHT0   2048(AX)
+	VMOVUPS      Y6, (AX)
+	VMOVUPS      32(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	VMOVUPS      Y5, 32(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y6
+	VPSIGNW      Y5, Y6, Y5
+	VPAND        Y1, Y4, Y4
+	VPOR         Y5, Y4, Y4
+	VPUNPCKLWD   Y4, Y2, Y5
+	VPUNPCKHWD   Y4, Y2, Y4
+	VMOVUPS      64(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	PREFETCHT0   2112(AX)
+	VMOVUPS      Y5, 64(AX)
+	VMOVUPS      96(AX), Y5
+	VADDPS       Y4, Y5, Y4
+	VMOVUPS      Y4, 96(AX)
+	VMOVUPS      34(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VMOVUPS      128(AX), Y7
+	VADDPS       Y6, Y7, Y6
+	PREFETCHT0   2176(AX)
+	VMOVUPS      Y6, 128(AX)
+	VMOVUPS      160(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	VMOVUPS      Y5, 160(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y6
+	VPSIGNW      Y5, Y6, Y5
+	VPAND        Y1, Y4, Y4
+	VPOR         Y5, Y4, Y4
+	VPUNPCKLWD   Y4, Y2, Y5
+	VPUNPCKHWD   Y4, Y2, Y4
+	VMOVUPS      192(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	PREFETCHT0   2240(AX)
+	VMOVUPS      Y5, 192(AX)
+	VMOVUPS      224(AX), Y5
+	VADDPS       Y4, Y5, Y4
+	VMOVUPS      Y4, 224(AX)
+	PREFETCHT0   2114(CX)
+	VMOVUPS      66(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VMOVUPS      256(AX), Y7
+	VADDPS       Y6, Y7, Y6
+	PREFETCHT0   2304(AX)
+	VMOVUPS      Y6, 256(AX)
+	VMOVUPS      288(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	VMOVUPS      Y5, 288(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y6
+	VPSIGNW      Y5, Y6, Y5
+	VPAND        Y1, Y4, Y4
+	VPOR         Y5, Y4, Y4
+	VPUNPCKLWD   Y4, Y2, Y5
+	VPUNPCKHWD   Y4, Y2, Y4
+	VMOVUPS      320(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	PREFETCHT0   2368(AX)
+	VMOVUPS      Y5, 320(AX)
+	VMOVUPS      352(AX), Y5
+	VADDPS       Y4, Y5, Y4
+	VMOVUPS      Y4, 352(AX)
+	VMOVUPS      98(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VMOVUPS      384(AX), Y7
+	VADDPS       Y6, Y7, Y6
+	PREFETCHT0   2432(AX)
+	VMOVUPS      Y6, 384(AX)
+	VMOVUPS      416(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	VMOVUPS      Y5, 416(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y3
+	VPSIGNW      Y5, Y3, Y3
+	VPAND        Y1, Y4, Y4
+	VPOR         Y3, Y4, Y3
+	VPUNPCKLWD   Y3, Y2, Y4
+	VPUNPCKHWD   Y3, Y2, Y3
+	VMOVUPS      448(AX), Y5
+	VADDPS       Y4, Y5, Y4
+	PREFETCHT0   2496(AX)
+	VMOVUPS      Y4, 448(AX)
+	VMOVUPS      480(AX), Y4
+	VADDPS       Y3, Y4, Y3
+	VMOVUPS      Y3, 480(AX)
+	ADDQ         $0x00000200, AX
+	ADDQ         $0x00000082, CX
+	CMPQ         AX, DX
+	JLS          block
+	VZEROUPPER
+	RET
+
+// func widenLevelsAVX2(x []float32, frame []byte)
+// Requires: AVX, AVX2, MMX+
+TEXT ·widenLevelsAVX2(SB), NOSPLIT, $0-48
+	MOVQ         x_base+0(FP), AX
+	MOVQ         frame_base+24(FP), CX
+	MOVQ         x_len+8(FP), DX
+	LEAQ         -512(AX)(DX*4), DX
+	VMOVUPS      levelOrder<>+0(SB), Y0
+	MOVL         $0x80008000, BX
+	VMOVD        BX, X1
+	VBROADCASTSS X1, Y1
+	VPXOR        Y2, Y2, Y2
+
+block:
+	VPBROADCASTW (CX), Y3
+	PREFETCHT0   2050(CX)
+	VMOVUPS      2(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VADDPS       Y6, Y2, Y6
+	PREFETCHT0   2048(AX)
+	VMOVUPS      Y6, (AX)
+	VADDPS       Y5, Y2, Y5
+	VMOVUPS      Y5, 32(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y6
+	VPSIGNW      Y5, Y6, Y5
+	VPAND        Y1, Y4, Y4
+	VPOR         Y5, Y4, Y4
+	VPUNPCKLWD   Y4, Y2, Y5
+	VPUNPCKHWD   Y4, Y2, Y4
+	VADDPS       Y5, Y2, Y5
+	PREFETCHT0   2112(AX)
+	VMOVUPS      Y5, 64(AX)
+	VADDPS       Y4, Y2, Y4
+	VMOVUPS      Y4, 96(AX)
+	VMOVUPS      34(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VADDPS       Y6, Y2, Y6
+	PREFETCHT0   2176(AX)
+	VMOVUPS      Y6, 128(AX)
+	VADDPS       Y5, Y2, Y5
+	VMOVUPS      Y5, 160(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y6
+	VPSIGNW      Y5, Y6, Y5
+	VPAND        Y1, Y4, Y4
+	VPOR         Y5, Y4, Y4
+	VPUNPCKLWD   Y4, Y2, Y5
+	VPUNPCKHWD   Y4, Y2, Y4
+	VADDPS       Y5, Y2, Y5
+	PREFETCHT0   2240(AX)
+	VMOVUPS      Y5, 192(AX)
+	VADDPS       Y4, Y2, Y4
+	VMOVUPS      Y4, 224(AX)
+	PREFETCHT0   2114(CX)
+	VMOVUPS      66(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VADDPS       Y6, Y2, Y6
+	PREFETCHT0   2304(AX)
+	VMOVUPS      Y6, 256(AX)
+	VADDPS       Y5, Y2, Y5
+	VMOVUPS      Y5, 288(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y6
+	VPSIGNW      Y5, Y6, Y5
+	VPAND        Y1, Y4, Y4
+	VPOR         Y5, Y4, Y4
+	VPUNPCKLWD   Y4, Y2, Y5
+	VPUNPCKHWD   Y4, Y2, Y4
+	VADDPS       Y5, Y2, Y5
+	PREFETCHT0   2368(AX)
+	VMOVUPS      Y5, 320(AX)
+	VADDPS       Y4, Y2, Y4
+	VMOVUPS      Y4, 352(AX)
+	VMOVUPS      98(CX), Y4
+	VPERMD       Y4, Y0, Y4
+	VPUNPCKLBW   Y4, Y2, Y5
+	VPUNPCKHBW   Y4, Y2, Y4
+	VPABSW       Y5, Y6
+	VPSRLW       $0x04, Y6, Y6
+	VPADDW       Y3, Y6, Y7
+	VPSIGNW      Y6, Y7, Y6
+	VPAND        Y1, Y5, Y5
+	VPOR         Y6, Y5, Y5
+	VPUNPCKLWD   Y5, Y2, Y6
+	VPUNPCKHWD   Y5, Y2, Y5
+	VADDPS       Y6, Y2, Y6
+	PREFETCHT0   2432(AX)
+	VMOVUPS      Y6, 384(AX)
+	VADDPS       Y5, Y2, Y5
+	VMOVUPS      Y5, 416(AX)
+	VPABSW       Y4, Y5
+	VPSRLW       $0x04, Y5, Y5
+	VPADDW       Y3, Y5, Y3
+	VPSIGNW      Y5, Y3, Y3
+	VPAND        Y1, Y4, Y4
+	VPOR         Y3, Y4, Y3
+	VPUNPCKLWD   Y3, Y2, Y4
+	VPUNPCKHWD   Y3, Y2, Y3
+	VADDPS       Y4, Y2, Y4
+	PREFETCHT0   2496(AX)
+	VMOVUPS      Y4, 448(AX)
+	VADDPS       Y3, Y2, Y3
+	VMOVUPS      Y3, 480(AX)
+	ADDQ         $0x00000200, AX
+	ADDQ         $0x00000082, CX
+	CMPQ         AX, DX
+	JLS          block
+	VZEROUPPER
+	RET
+
+DATA infinity<>+0(SB)/8, $0x7f8000007f800000
+DATA infinity<>+8(SB)/8, $0x7f8000007f800000
+DATA infinity<>+16(SB)/8, $0x7f8000007f800000
+DATA infinity<>+24(SB)/8, $0x7f8000007f800000
+GLOBL infinity<>(SB), RODATA|NOPTR, $32
+
+DATA topSquare<>+0(SB)/8, $0x4244000042440000
+DATA topSquare<>+8(SB)/8, $0x4244000042440000
+DATA topSquare<>+16(SB)/8, $0x4244000042440000
+DATA topSquare<>+24(SB)/8, $0x4244000042440000
+GLOBL topSquare<>(SB), RODATA|NOPTR, $32
+
+DATA minUnit<>+0(SB)/8, $0x0180000001800000
+DATA minUnit<>+8(SB)/8, $0x0180000001800000
+DATA minUnit<>+16(SB)/8, $0x0180000001800000
+DATA minUnit<>+24(SB)/8, $0x0180000001800000
+GLOBL minUnit<>(SB), RODATA|NOPTR, $32
+
+DATA four<>+0(SB)/8, $0x4080000040800000
+DATA four<>+8(SB)/8, $0x4080000040800000
+DATA four<>+16(SB)/8, $0x4080000040800000
+DATA four<>+24(SB)/8, $0x4080000040800000
+GLOBL four<>(SB), RODATA|NOPTR, $32
+
+DATA lowestBit<>+0(SB)/8, $0x0000000100000001
+DATA lowestBit<>+8(SB)/8, $0x0000000100000001
+DATA lowestBit<>+16(SB)/8, $0x0000000100000001
+DATA lowestBit<>+24(SB)/8, $0x0000000100000001
+GLOBL lowestBit<>(SB), RODATA|NOPTR, $32
+
+DATA belowHalf<>+0(SB)/8, $0x00007fff00007fff
+DATA belowHalf<>+8(SB)/8, $0x00007fff00007fff
+DATA belowHalf<>+16(SB)/8, $0x00007fff00007fff
+DATA belowHalf<>+24(SB)/8, $0x00007fff00007fff
+GLOBL belowHalf<>(SB), RODATA|NOPTR, $32
+
+DATA highWord<>+0(SB)/8, $0xffff0000ffff0000
+DATA highWord<>+8(SB)/8, $0xffff0000ffff0000
+DATA highWord<>+16(SB)/8, $0xffff0000ffff0000
+DATA highWord<>+24(SB)/8, $0xffff0000ffff0000
+GLOBL highWord<>(SB), RODATA|NOPTR, $32
+
+DATA magnitude<>+0(SB)/8, $0x7fffffff7fffffff
+DATA magnitude<>+8(SB)/8, $0x7fffffff7fffffff
+DATA magnitude<>+16(SB)/8, $0x7fffffff7fffffff
+DATA magnitude<>+24(SB)/8, $0x7fffffff7fffffff
+GLOBL magnitude<>(SB), RODATA|NOPTR, $32
+
+DATA smallRoots<>+0(SB)/8, $0x0403030302020100
+DATA smallRoots<>+8(SB)/8, $0x0505050505040404
+DATA smallRoots<>+16(SB)/8, $0x0403030302020100
+DATA smallRoots<>+24(SB)/8, $0x0505050505040404
+GLOBL smallRoots<>(SB), RODATA|NOPTR, $32
+
+DATA largeRoots<>+0(SB)/8, $0x0706060606060600
+DATA largeRoots<>+8(SB)/8, $0x0808070707070707
+DATA largeRoots<>+16(SB)/8, $0x0706060606060600
+DATA largeRoots<>+24(SB)/8, $0x0808070707070707
+GLOBL largeRoots<>(SB), RODATA|NOPTR, $32
+
+DATA seven<>+0(SB)/8, $0x0707070707070707
+DATA seven<>+8(SB)/8, $0x0707070707070707
+DATA seven<>+16(SB)/8, $0x0707070707070707
+DATA seven<>+24(SB)/8, $0x0707070707070707
+GLOBL seven<>(SB), RODATA|NOPTR, $32
+
+DATA fifteen<>+0(SB)/8, $0x0f0f0f0f0f0f0f0f
+DATA fifteen<>+8(SB)/8, $0x0f0f0f0f0f0f0f0f
+DATA fifteen<>+16(SB)/8, $0x0f0f0f0f0f0f0f0f
+DATA fifteen<>+24(SB)/8, $0x0f0f0f0f0f0f0f0f
+GLOBL fifteen<>(SB), RODATA|NOPTR, $32
+
+DATA fiveBits<>+0(SB)/8, $0x1f1f1f1f1f1f1f1f
+DATA fiveBits<>+8(SB)/8, $0x1f1f1f1f1f1f1f1f
+DATA fiveBits<>+16(SB)/8, $0x1f1f1f1f1f1f1f1f
+DATA fiveBits<>+24(SB)/8, $0x1f1f1f1f1f1f1f1f
+GLOBL fiveBits<>(SB), RODATA|NOPTR, $32
+
+// func encodeSquaresAVX2(x []float32, frame []byte)
+// Requires: AVX, AVX2, CMOV, MMX+
+TEXT ·encodeSquaresAVX2(SB), NOSPLIT, $0-48
+	MOVQ         x_base+0(FP), AX
+	MOVQ         frame_base+24(FP), CX
+	MOVQ         x_len+8(FP), DX
+	LEAQ         -512(AX)(DX*4), DX
+	VMOVUPS      int8Order<>+0(SB), Y0
+	VMOVUPS      magnitude<>+0(SB), Y1
+	PREFETCHT0   2048(AX)
+	VPAND        (AX), Y1, Y2
+	VPAND        32(AX), Y1, Y3
+	VPMAXUD      Y2, Y3, Y2
+	PREFETCHT0   2112(AX)
+	VPAND        64(AX), Y1, Y3
+	VPAND        96(AX), Y1, Y4
+	VPMAXUD      Y3, Y4, Y3
+	VPMAXUD      Y2, Y3, Y2
+	PREFETCHT0   2176(AX)
+	VPAND        128(AX), Y1, Y3
+	VPAND        160(AX), Y1, Y4
+	VPMAXUD      Y3, Y4, Y3
+	PREFETCHT0   2240(AX)
+	VPAND        192(AX), Y1, Y4
+	VPAND        224(AX), Y1, Y5
+	VPMAXUD      Y4, Y5, Y4
+	VPMAXUD      Y3, Y4, Y3
+	VPMAXUD      Y2, Y3, Y2
+	PREFETCHT0   2304(AX)
+	VPAND        256(AX), Y1, Y3
+	VPAND        288(AX), Y1, Y4
+	VPMAXUD      Y3, Y4, Y3
+	PREFETCHT0   2368(AX)
+	VPAND        320(AX), Y1, Y4
+	VPAND        352(AX), Y1, Y5
+	VPMAXUD      Y4, Y5, Y4
+	VPMAXUD      Y3, Y4, Y3
+	PREFETCHT0   2432(AX)
+	VPAND        384(AX), Y1, Y4
+	VPAND        416(AX), Y1, Y5
+	VPMAXUD      Y4, Y5, Y4
+	PREFETCHT0   2496(AX)
+	VPAND        448(AX), Y1, Y5
+	VPAND        480(AX), Y1, Y1
+	VPMAXUD      Y5, Y1, Y1
+	VPMAXUD      Y4, Y1, Y1
+	VPMAXUD      Y3, Y1, Y1
+	VPMAXUD      Y2, Y1, Y1
+	VEXTRACTI128 $0x01, Y1, X2
+	VPMAXUD      X2, X1, X1
+	VPSHUFD      $0x4e, X1, X2
+	VPMAXUD      X2, X1, X1
+	VPSHUFD      $0xb1, X1, X2
+	VPMAXUD      X2, X1, X1
+	VPMINUD      infinity<>+0(SB), X1, X1
+	VDIVPS       topSquare<>+0(SB), X1, X1
+	VMAXPS       minUnit<>+0(SB), X1, X1
+	VPSRLD       $0x10, X1, X2
+	VPAND        lowestBit<>+0(SB), X2, X2
+	VPADDD       belowHalf<>+0(SB), X1, X1
+	VPADDD       X2, X1, X1
+	VPAND        highWord<>+0(SB), X1, X1
+	VMOVUPS      four<>+0(SB), X2
+	VDIVPS       X1, X2, X2
+
+block:
+	VPEXTRW      $0x01, X1, (CX)
+	VBROADCASTSS X2, Y3
+	VBROADCASTSS X1, Y1
+	VPCMPEQD     infinity<>+0(SB), Y1, Y4
+	LEAQ         512(AX), BX
+	CMPQ         BX, DX
+	CMOVQHI      DX, BX
+	VMOVUPS      magnitude<>+0(SB), Y1
+	PREFETCHT0   2048(BX)
+	VPAND        (BX), Y1, Y2
+	VPAND        32(BX), Y1, Y5
+	VPMAXUD      Y2, Y5, Y2
+	PREFETCHT0   2112(BX)
+	VPAND        64(BX), Y1, Y5
+	VPAND        96(BX), Y1, Y6
+	VPMAXUD      Y5, Y6, Y5
+	VPMAXUD      Y2, Y5, Y2
+	PREFETCHT0   2176(BX)
+	VPAND        128(BX), Y1, Y5
+	VPAND        160(BX), Y1, Y6
+	VPMAXUD      Y5, Y6, Y5
+	PREFETCHT0   2240(BX)
+	VPAND        192(BX), Y1, Y6
+	VPAND        224(BX), Y1, Y7
+	VPMAXUD      Y6, Y7, Y6
+	VPMAXUD      Y5, Y6, Y5
+	VPMAXUD      Y2, Y5, Y2
+	PREFETCHT0   2304(BX)
+	VPAND        256(BX), Y1, Y5
+	VPAND        288(BX), Y1, Y6
+	VPMAXUD      Y5, Y6, Y5
+	PREFETCHT0   2368(BX)
+	VPAND        320(BX), Y1, Y6
+	VPAND        352(BX), Y1, Y7
+	VPMAXUD      Y6, Y7, Y6
+	VPMAXUD      Y5, Y6, Y5
+	PREFETCHT0   2432(BX)
+	VPAND        384(BX), Y1, Y6
+	VPAND        416(BX), Y1, Y7
+	VPMAXUD      Y6, Y7, Y6
+	PREFETCHT0   2496(BX)
+	VPAND        448(BX), Y1, Y7
+	VPAND        480(BX), Y1, Y1
+	VPMAXUD      Y7, Y1, Y1
+	VPMAXUD      Y6, Y1, Y1
+	VPMAXUD      Y5, Y1, Y1
+	VPMAXUD      Y2, Y1, Y1
+	VEXTRACTI128 $0x01, Y1, X2
+	VPMAXUD      X2, X1, X1
+	VPSHUFD      $0x4e, X1, X2
+	VPMAXUD      X2, X1, X1
+	VPSHUFD      $0xb1, X1, X2
+	VPMAXUD      X2, X1, X1
+	VPMINUD      infinity<>+0(SB), X1, X1
+	VDIVPS       topSquare<>+0(SB), X1, X1
+	VMAXPS       minUnit<>+0(SB), X1, X1
+	VPSRLD       $0x10, X1, X2
+	VPAND        lowestBit<>+0(SB), X2, X2
+	VPADDD       belowHalf<>+0(SB), X1, X1
+	VPADDD       X2, X1, X1
+	VPAND        highWord<>+0(SB), X1, X1
+	VMOVUPS      four<>+0(SB), X2
+	VDIVPS       X1, X2, X2
+	VMOVAPS      X1, X1
+	VMOVAPS      X2, X2
+	VMULPS       32(AX), Y3, Y5
+	VCVTTPS2DQ   Y5, Y5
+	VMULPS       (AX), Y3, Y6
+	VCVTTPS2DQ   Y6, Y6
+	VPACKSSDW    Y5, Y6, Y5
+	VMULPS       96(AX), Y3, Y6
+	VCVTTPS2DQ   Y6, Y6
+	VMULPS       64(AX), Y3, Y7
+	VCVTTPS2DQ   Y7, Y7
+	VPACKSSDW    Y6, Y7, Y6
+	VPABSW       Y6, Y7
+	VPABSW       Y5, Y8
+	VPACKUSWB    Y7, Y8, Y7
+	VPADDB       seven<>+0(SB), Y7, Y7
+	VPSRLW       $0x03, Y7, Y7
+	VPAND        fiveBits<>+0(SB), Y7, Y7
+	VMOVUPS      smallRoots<>+0(SB), Y8
+	VPSHUFB      Y7, Y8, Y8
+	VPSUBUSB     fifteen<>+0(SB), Y7, Y7
+	VMOVUPS      largeRoots<>+0(SB), Y9
+	VPSHUFB      Y7, Y9, Y7
+	VPMAXUB      Y8, Y7, Y7
+	VPACKSSWB    Y6, Y5, Y5
+	VPSIGNB      Y5, Y7, Y5
+	VPAND        fifteen<>+0(SB), Y5, Y5
+	VMULPS       288(AX), Y3, Y6
+	VCVTTPS2DQ   Y6, Y6
+	VMULPS       256(AX), Y3, Y7
+	VCVTTPS2DQ   Y7, Y7
+	VPACKSSDW    Y6, Y7, Y6
+	VMULPS       352(AX), Y3, Y7
+	VCVTTPS2DQ   Y7, Y7
+	VMULPS       320(AX), Y3, Y8
+	VCVTTPS2DQ   Y8, Y8
+	VPACKSSDW    Y7, Y8, Y7
+	VPABSW       Y7, Y8
+	VPABSW       Y6, Y9
+	VPACKUSWB    Y8, Y9, Y8
+	VPADDB       seven<>+0(SB), Y8, Y8
+	VPSRLW       $0x03, Y8, Y8
+	VPAND        fiveBits<>+0(SB), Y8, Y8
+	VMOVUPS      smallRoots<>+0(SB), Y9
+	VPSHUFB      Y8, Y9, Y9
+	VPSUBUSB     fifteen<>+0(SB), Y8, Y8
+	VMOVUPS      largeRoots<>+0(SB), Y10
+	VPSHUFB      Y8, Y10, Y8
+	VPMAXUB      Y9, Y8, Y8
+	VPACKSSWB    Y7, Y6, Y6
+	VPSIGNB      Y6, Y8, Y6
+	VPAND        fifteen<>+0(SB), Y6, Y6
+	VPSLLW       $0x04, Y6, Y6
+	VPOR         Y5, Y6, Y5
+	VPANDN       Y5, Y4, Y5
+	VPERMD       Y5, Y0, Y5
+	PREFETCHT0   2050(CX)
+	VMOVUPS      Y5, 2(CX)
+	VMULPS       160(AX), Y3, Y5
+	VCVTTPS2DQ   Y5, Y5
+	VMULPS       128(AX), Y3, Y6
+	VCVTTPS2DQ   Y6, Y6
+	VPACKSSDW    Y5, Y6, Y5
+	VMULPS       224(AX), Y3, Y6
+	VCVTTPS2DQ   Y6, Y6
+	VMULPS       192(AX), Y3, Y7
+	VCVTTPS2DQ   Y7, Y7
+	VPACKSSDW    Y6, Y7, Y6
+	VPABSW       Y6, Y7
+	VPABSW       Y5, Y8
+	VPACKUSWB    Y7, Y8, Y7
+	VPADDB       seven<>+0(SB), Y7, Y7
+	VPSRLW       $0x03, Y7, Y7
+	VPAND        fiveBits<>+0(SB), Y7, Y7
+	VMOVUPS      smallRoots<>+0(SB), Y8
+	VPSHUFB      Y7, Y8, Y8
+	VPSUBUSB     fifteen<>+0(SB), Y7, Y7
+	VMOVUPS      largeRoots<>+0(SB), Y9
+	VPSHUFB      Y7, Y9, Y7
+	VPMAXUB      Y8, Y7, Y7
+	VPACKSSWB    Y6, Y5, Y5
+	VPSIGNB      Y5, Y7, Y5
+	VPAND        fifteen<>+0(SB), Y5, Y5
+	VMULPS       416(AX), Y3, Y6
+	VCVTTPS2DQ   Y6, Y6
+	VMULPS       384(AX), Y3, Y7
+	VCVTTPS2DQ   Y7, Y7
+	VPACKSSDW    Y6, Y7, Y6
+	VMULPS       480(AX), Y3, Y7
+	VCVTTPS2DQ   Y7, Y7
+	VMULPS       448(AX), Y3, Y3
+	VCVTTPS2DQ   Y3, Y3
+	VPACKSSDW    Y7, Y3, Y3
+	VPABSW       Y3, Y7
+	VPABSW       Y6, Y8
+	VPACKUSWB    Y7, Y8, Y7
+	VPADDB       seven<>+0(SB), Y7, Y7
+	VPSRLW       $0x03, Y7, Y7
+	VPAND        fiveBits<>+0(SB), Y7, Y7
+	VMOVUPS      smallRoots<>+0(SB), Y8
+	VPSHUFB      Y7, Y8, Y8
+	VPSUBUSB     fifteen<>+0(SB), Y7, Y7
+	VMOVUPS      largeRoots<>+0(SB), Y9
+	VPSHUFB      Y7, Y9, Y7
+	VPMAXUB      Y8, Y7, Y7
+	VPACKSSWB    Y3, Y6, Y3
+	VPSIGNB      Y3, Y7, Y3
+	VPAND        fifteen<>+0(SB), Y3, Y3
+	VPSLLW       $0x04, Y3, Y3
+	VPOR         Y5, Y3, Y3
+	VPANDN       Y3, Y4, Y3
+	VPERMD       Y3, Y0, Y3
+	VMOVUPS      Y3, 34(CX)
+	ADDQ         $0x00000200, AX
+	ADDQ         $0x00000042, CX
+	CMPQ         AX, DX
+	JLS          block
+	VZEROUPPER
+	RET
+
+DATA squareLow<>+0(SB)/8, $0x4410c88010808000
+DATA squareLow<>+8(SB)/8, $0x80801080c8104480
+DATA squareLow<>+16(SB)/8, $0x4410c88010808000
+DATA squareLow<>+24(SB)/8, $0x80801080c8104480
+GLOBL squareLow<>(SB), RODATA|NOPTR, $32
+
+DATA squareHigh<>+0(SB)/8, $0x4242414141403f00
+DATA squareHigh<>+8(SB)/8, $0xbfc0c1c1c1c2c2c2
+DATA squareHigh<>+16(SB)/8, $0x4242414141403f00
+DATA squareHigh<>+24(SB)/8, $0xbfc0c1c1c1c2c2c2
+GLOBL squareHigh<>(SB), RODATA|NOPTR, $32
+
+DATA rootOrder<>+0(SB)/8, $0x0000000200000000
+DATA rootOrder<>+8(SB)/8, $0x0000000600000004
+DATA rootOrder<>+16(SB)/8, $0x0000000300000001
+DATA rootOrder<>+24(SB)/8, $0x0000000700000005
+GLOBL rootOrder<>(SB), RODATA|NOPTR, $32
+
+// func addSquaresAVX2(x []float32, frame []byte)
+// Requires: AVX, AVX2, MMX+
+TEXT ·addSquaresAVX2(SB), NOSPLIT, $0-48
+	MOVQ         x_base+0(FP), AX
+	MOVQ         frame_base+24(FP), CX
+	MOVQ         x_len+8(FP), DX
+	LEAQ         -512(AX)(DX*4), DX
+	VMOVUPS      rootOrder<>+0(SB), Y0
+	VMOVUPS      squareLow<>+0(SB), Y1
+	VMOVUPS      squareHigh<>+0(SB), Y2
+	MOVL         $0x0f0f0f0f, BX
+	VMOVD        BX, X3
+	VBROADCASTSS X3, Y3
+	VPXOR        Y4, Y4, Y4
+
+block:
+	VPBROADCASTW (CX), Y5
+	VPSLLD       $0x10, Y5, Y5
+	PREFETCHT0   2050(CX)
+	VMOVUPS      2(CX), Y6
+	VPERMD       Y6, Y0, Y6
+	VMOVUPS      34(CX), Y7
+	VPERMD       Y7, Y0, Y7
+	VPSRLW       $0x04, Y6, Y8
+	VPSRLW       $0x04, Y7, Y9
+	VPAND        Y3, Y6, Y6
+	VPSHUFB      Y6, Y1, Y10
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y10, Y11
+	VPUNPCKHBW   Y6, Y10, Y6
+	VPUNPCKLWD   Y11, Y4, Y10
+	VPUNPCKHWD   Y11, Y4, Y11
+	VMULPS       Y5, Y10, Y10
+	VMOVUPS      (AX), Y12
+	VADDPS       Y10, Y12, Y10
+	PREFETCHT0   2048(AX)
+	VMOVUPS      Y10, (AX)
+	VMULPS       Y5, Y11, Y10
+	VMOVUPS      32(AX), Y11
+	VADDPS       Y10, Y11, Y10
+	VMOVUPS      Y10, 32(AX)
+	VPUNPCKLWD   Y6, Y4, Y10
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y10, Y10
+	VMOVUPS      64(AX), Y11
+	VADDPS       Y10, Y11, Y10
+	PREFETCHT0   2112(AX)
+	VMOVUPS      Y10, 64(AX)
+	VMULPS       Y5, Y6, Y6
+	VMOVUPS      96(AX), Y10
+	VADDPS       Y6, Y10, Y6
+	VMOVUPS      Y6, 96(AX)
+	VPAND        Y3, Y7, Y6
+	VPSHUFB      Y6, Y1, Y7
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y7, Y10
+	VPUNPCKHBW   Y6, Y7, Y6
+	VPUNPCKLWD   Y10, Y4, Y7
+	VPUNPCKHWD   Y10, Y4, Y10
+	VMULPS       Y5, Y7, Y7
+	VMOVUPS      128(AX), Y11
+	VADDPS       Y7, Y11, Y7
+	PREFETCHT0   2176(AX)
+	VMOVUPS      Y7, 128(AX)
+	VMULPS       Y5, Y10, Y7
+	VMOVUPS      160(AX), Y10
+	VADDPS       Y7, Y10, Y7
+	VMOVUPS      Y7, 160(AX)
+	VPUNPCKLWD   Y6, Y4, Y7
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y7, Y7
+	VMOVUPS      192(AX), Y10
+	VADDPS       Y7, Y10, Y7
+	PREFETCHT0   2240(AX)
+	VMOVUPS      Y7, 192(AX)
+	VMULPS       Y5, Y6, Y6
+	VMOVUPS      224(AX), Y7
+	VADDPS       Y6, Y7, Y6
+	VMOVUPS      Y6, 224(AX)
+	VPAND        Y3, Y8, Y6
+	VPSHUFB      Y6, Y1, Y7
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y7, Y8
+	VPUNPCKHBW   Y6, Y7, Y6
+	VPUNPCKLWD   Y8, Y4, Y7
+	VPUNPCKHWD   Y8, Y4, Y8
+	VMULPS       Y5, Y7, Y7
+	VMOVUPS      256(AX), Y10
+	VADDPS       Y7, Y10, Y7
+	PREFETCHT0   2304(AX)
+	VMOVUPS      Y7, 256(AX)
+	VMULPS       Y5, Y8, Y7
+	VMOVUPS      288(AX), Y8
+	VADDPS       Y7, Y8, Y7
+	VMOVUPS      Y7, 288(AX)
+	VPUNPCKLWD   Y6, Y4, Y7
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y7, Y7
+	VMOVUPS      320(AX), Y8
+	VADDPS       Y7, Y8, Y7
+	PREFETCHT0   2368(AX)
+	VMOVUPS      Y7, 320(AX)
+	VMULPS       Y5, Y6, Y6
+	VMOVUPS      352(AX), Y7
+	VADDPS       Y6, Y7, Y6
+	VMOVUPS      Y6, 352(AX)
+	VPAND        Y3, Y9, Y6
+	VPSHUFB      Y6, Y1, Y7
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y7, Y8
+	VPUNPCKHBW   Y6, Y7, Y6
+	VPUNPCKLWD   Y8, Y4, Y7
+	VPUNPCKHWD   Y8, Y4, Y8
+	VMULPS       Y5, Y7, Y7
+	VMOVUPS      384(AX), Y9
+	VADDPS       Y7, Y9, Y7
+	PREFETCHT0   2432(AX)
+	VMOVUPS      Y7, 384(AX)
+	VMULPS       Y5, Y8, Y7
+	VMOVUPS      416(AX), Y8
+	VADDPS       Y7, Y8, Y7
+	VMOVUPS      Y7, 416(AX)
+	VPUNPCKLWD   Y6, Y4, Y7
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y7, Y7
+	VMOVUPS      448(AX), Y8
+	VADDPS       Y7, Y8, Y7
+	PREFETCHT0   2496(AX)
+	VMOVUPS      Y7, 448(AX)
+	VMULPS       Y5, Y6, Y5
+	VMOVUPS      480(AX), Y6
+	VADDPS       Y5, Y6, Y5
+	VMOVUPS      Y5, 480(AX)
+	ADDQ         $0x00000200, AX
+	ADDQ         $0x00000042, CX
+	CMPQ         AX, DX
+	JLS          block
+	VZEROUPPER
+	RET
+
+// func widenSquaresAVX2(x []float32, frame []byte)
+// Requires: AVX, AVX2, MMX+
+TEXT ·widenSquaresAVX2(SB), NOSPLIT, $0-48
+	MOVQ         x_base+0(FP), AX
+	MOVQ         frame_base+24(FP), CX
+	MOVQ         x_len+8(FP), DX
+	LEAQ         -512(AX)(DX*4), DX
+	VMOVUPS      rootOrder<>+0(SB), Y0
+	VMOVUPS      squareLow<>+0(SB), Y1
+	VMOVUPS      squareHigh<>+0(SB), Y2
+	MOVL         $0x0f0f0f0f, BX
+	VMOVD        BX, X3
+	VBROADCASTSS X3, Y3
+	VPXOR        Y4, Y4, Y4
+
+block:
+	VPBROADCASTW (CX), Y5
+	VPSLLD       $0x10, Y5, Y5
+	PREFETCHT0   2050(CX)
+	VMOVUPS      2(CX), Y6
+	VPERMD       Y6, Y0, Y6
+	VMOVUPS      34(CX), Y7
+	VPERMD       Y7, Y0, Y7
+	VPSRLW       $0x04, Y6, Y8
+	VPSRLW       $0x04, Y7, Y9
+	VPAND        Y3, Y6, Y6
+	VPSHUFB      Y6, Y1, Y10
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y10, Y11
+	VPUNPCKHBW   Y6, Y10, Y6
+	VPUNPCKLWD   Y11, Y4, Y10
+	VPUNPCKHWD   Y11, Y4, Y11
+	VMULPS       Y5, Y10, Y10
+	VADDPS       Y10, Y4, Y10
+	PREFETCHT0   2048(AX)
+	VMOVUPS      Y10, (AX)
+	VMULPS       Y5, Y11, Y10
+	VADDPS       Y10, Y4, Y10
+	VMOVUPS      Y10, 32(AX)
+	VPUNPCKLWD   Y6, Y4, Y10
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y10, Y10
+	VADDPS       Y10, Y4, Y10
+	PREFETCHT0   2112(AX)
+	VMOVUPS      Y10, 64(AX)
+	VMULPS       Y5, Y6, Y6
+	VADDPS       Y6, Y4, Y6
+	VMOVUPS      Y6, 96(AX)
+	VPAND        Y3, Y7, Y6
+	VPSHUFB      Y6, Y1, Y7
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y7, Y10
+	VPUNPCKHBW   Y6, Y7, Y6
+	VPUNPCKLWD   Y10, Y4, Y7
+	VPUNPCKHWD   Y10, Y4, Y10
+	VMULPS       Y5, Y7, Y7
+	VADDPS       Y7, Y4, Y7
+	PREFETCHT0   2176(AX)
+	VMOVUPS      Y7, 128(AX)
+	VMULPS       Y5, Y10, Y7
+	VADDPS       Y7, Y4, Y7
+	VMOVUPS      Y7, 160(AX)
+	VPUNPCKLWD   Y6, Y4, Y7
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y7, Y7
+	VADDPS       Y7, Y4, Y7
+	PREFETCHT0   2240(AX)
+	VMOVUPS      Y7, 192(AX)
+	VMULPS       Y5, Y6, Y6
+	VADDPS       Y6, Y4, Y6
+	VMOVUPS      Y6, 224(AX)
+	VPAND        Y3, Y8, Y6
+	VPSHUFB      Y6, Y1, Y7
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y7, Y8
+	VPUNPCKHBW   Y6, Y7, Y6
+	VPUNPCKLWD   Y8, Y4, Y7
+	VPUNPCKHWD   Y8, Y4, Y8
+	VMULPS       Y5, Y7, Y7
+	VADDPS       Y7, Y4, Y7
+	PREFETCHT0   2304(AX)
+	VMOVUPS      Y7, 256(AX)
+	VMULPS       Y5, Y8, Y7
+	VADDPS       Y7, Y4, Y7
+	VMOVUPS      Y7, 288(AX)
+	VPUNPCKLWD   Y6, Y4, Y7
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y7, Y7
+	VADDPS       Y7, Y4, Y7
+	PREFETCHT0   2368(AX)
+	VMOVUPS      Y7, 320(AX)
+	VMULPS       Y5, Y6, Y6
+	VADDPS       Y6, Y4, Y6
+	VMOVUPS      Y6, 352(AX)
+	VPAND        Y3, Y9, Y6
+	VPSHUFB      Y6, Y1, Y7
+	VPSHUFB      Y6, Y2, Y6
+	VPUNPCKLBW   Y6, Y7, Y8
+	VPUNPCKHBW   Y6, Y7, Y6
+	VPUNPCKLWD   Y8, Y4, Y7
+	VPUNPCKHWD   Y8, Y4, Y8
+	VMULPS       Y5, Y7, Y7
+	VADDPS       Y7, Y4, Y7
+	PREFETCHT0   2432(AX)
+	VMOVUPS      Y7, 384(AX)
+	VMULPS       Y5, Y8, Y7
+	VADDPS       Y7, Y4, Y7
+	VMOVUPS      Y7, 416(AX)
+	VPUNPCKLWD   Y6, Y4, Y7
+	VPUNPCKHWD   Y6, Y4, Y6
+	VMULPS       Y5, Y7, Y7
+	VADDPS       Y7, Y4, Y7
+	PREFETCHT0   2496(AX)
+	VMOVUPS      Y7, 448(AX)
+	VMULPS       Y5, Y6, Y5
+	VADDPS       Y5, Y4, Y5
+	VMOVUPS      Y5, 480(AX)
+	ADDQ         $0x00000200, AX
+	ADDQ         $0x00000042, CX
+	CMPQ         AX, DX
+	JLS          block
 	VZEROUPPER
 	RET
 

@@ -27,8 +27,13 @@ func decodeBF16AVX2([]float32, []byte, bool) uint32                     { panic(
 func spreadAVX2(_, _ []float32) uint32                                  { panic(noAVX2) }
 func encodeInt8AVX2(_ []byte, _, _ []float32, _ float32)                { panic(noAVX2) }
 func decodeInt8AVX2(_, _ []float32, _ []byte, _ float32, _ bool) uint32 { panic(noAVX2) }
-func encodeLevelsAVX2([]byte, *[LevelBlock]float32, uint32)             { panic(noAVX2) }
-func addLevelsAVX2(*[LevelBlock]float32, []byte, uint32)                { panic(noAVX2) }
+func combineBF16AVX2(_, _ []float32, _ []byte)                          { panic(noAVX2) }
+func encodeLevelsAVX2([]float32, []byte)                                { panic(noAVX2) }
+func addLevelsAVX2([]float32, []byte)                                   { panic(noAVX2) }
+func widenLevelsAVX2([]float32, []byte)                                 { panic(noAVX2) }
+func encodeSquaresAVX2([]float32, []byte)                               { panic(noAVX2) }
+func addSquaresAVX2([]float32, []byte)                                  { panic(noAVX2) }
+func widenSquaresAVX2([]float32, []byte)                                { panic(noAVX2) }
 func storeFence()                                                       { panic(noAVX2) }
 func markRowsAVX2([]uint64, Matrix)                                     { panic(noAVX2) }
 func markColumnsAVX2([]uint64, Matrix)                                  { panic(noAVX2) }

@@ -8,20 +8,6 @@ import (
 	"testing"
 )
 
-func TestLevelsMatchPortable(t *testing.T) {
-	matchPortable(t, 300, func(r *rand.Rand) any {
-		n := LevelBlock * r.IntN(4)
-		frame, sum := AppendLevels(nil, edgeVector(r, n, r.IntN(2) == 0)), edgeVector(r, n, true)
-		AddLevels(sum, frame)
-		noise, hostile := make([]byte, len(frame)), make([]float32, n)
-		for i := range noise {
-			noise[i] = byte(r.Uint32())
-		}
-		AddLevels(hostile, noise)
-		return []any{frame, bitsOf(sum[:cap(sum)]), bitsOf(hostile)}
-	})
-}
-
 func TestLevelsKeepTheLengthAndSmallValues(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
 	x, zeros := make([]float32, 100*LevelBlock), make([]float32, 100*LevelBlock)
@@ -37,15 +23,6 @@ func TestLevelsKeepTheLengthAndSmallValues(t *testing.T) {
 	}
 	if got[0] != x[0] || math.Abs(float64(got[1]/x[1])-1) > 0.06 || got[2] != 0 {
 		t.Errorf("%v became %v", x[:3], got[:3])
-	}
-}
-
-func BenchmarkLevels(b *testing.B) {
-	x := make([]float32, 1<<16)
-	frame := AppendLevels(nil, x)
-	b.SetBytes(int64(4 * len(x)))
-	for b.Loop() {
-		AddLevels(x, AppendLevels(frame[:0], x))
 	}
 }
 
@@ -133,11 +110,42 @@ func TestWidenBF16KeepsWhatIsNotFinite(t *testing.T) {
 	}
 }
 
-func TestLevelsRefuseAFrameOfAnotherLength(t *testing.T) {
-	defer func() {
-		if recover() == nil {
-			t.Error("AddLevels has accepted it")
+// The level of a value is its distance from the base in eighths of a binade, rounded up from 9/16.
+func TestLevelsAtEveryBoundary(t *testing.T) {
+	const peak, base = 0x3f80_0000, 0x3f80_0000 - levelSpan
+	eachKernel(t, func(t *testing.T) {
+		for level := range uint32(math.MaxInt8) {
+			boundary := base + level<<levelShift + 9<<16
+			for bits, want := range map[uint32]int8{
+				boundary - 1:             int8(level),
+				boundary:                 int8(level + 1),
+				(boundary - 1) | signBit: -int8(level),
+				boundary | signBit:       -int8(level + 1),
+			} {
+				var x [LevelBlock]float32
+				x[level], x[level+1] = math.Float32frombits(bits), math.Float32frombits(peak)
+				if got := int8(AppendLevels(nil, x[:])[baseBytes+level]); got != want {
+					t.Fatalf("%#x has level %d, want %d", bits, got, want)
+				}
+			}
 		}
-	}()
-	AddLevels(make([]float32, LevelBlock), make([]byte, 2*LevelBytes))
+	})
+}
+
+func TestEveryLevelHasItsValue(t *testing.T) {
+	eachKernel(t, func(t *testing.T) {
+		frame, got := []byte{0x80, 0x3f}, make([]float32, LevelBlock) // the base is 1
+		for _, sign := range []int{1, -1} {
+			frame = frame[:baseBytes]
+			for size := range LevelBlock {
+				frame = append(frame, byte(sign*size))
+			}
+			WidenLevels(got, frame)
+			for size, v := range got {
+				if want := math.Ldexp(1+float64(size%8)/8, size/8) * float64(sign*min(size, 1)); float64(v) != want {
+					t.Errorf("level %d is %v, want %v", sign*size, v, want)
+				}
+			}
+		}
+	})
 }

@@ -42,6 +42,16 @@ func WidenBF16(x []float32, frame []byte) []float32 {
 	return x
 }
 
+// CombineBF16 sets dst to x plus the values of a frame. Lengths must be equal, and dst may be x.
+func CombineBF16(dst, x []float32, frame []byte) {
+	mustMatch(len(dst), len(x))
+	mustMatch(2*len(dst), len(frame))
+	done := vectorised(len(dst), func(lo, hi int) { combineBF16AVX2(dst[lo:hi], x[lo:hi], frame[2*lo:2*hi]) })
+	for i := done; i < len(dst); i++ {
+		dst[i] = x[i] + fromBF16(binary.LittleEndian.Uint16(frame[2*i:]))
+	}
+}
+
 func decodeBF16(x []float32, frame []byte) (peak uint32) {
 	var done int
 	filling(len(x), func(stream bool) {

@@ -22,21 +22,32 @@ const (
 //
 // A block is the unit in bfloat16, followed by signed roots. Byte i has root i in its low bits, and root i+64 above.
 func AppendSquares(dst []byte, x []float32) []byte {
-	for ; len(x) > 0; x = x[LevelBlock:] {
-		block := (*[LevelBlock]float32)(x)
+	dst, frame := extend(dst, len(x)/LevelBlock*SquareBytes)
+	blockwise(x, frame, SquareBytes, func(r blockRange) {
+		x, frame := r.of(x, frame)
+		if hasAVX2 {
+			encodeSquaresAVX2(x, frame)
+		} else {
+			encodeSquares(x, frame)
+		}
+	})
+	return dst
+}
+
+func encodeSquares(x []float32, frame []byte) {
+	for ; len(x) > 0; x, frame = x[LevelBlock:], frame[SquareBytes:] {
+		block, roots := (*[LevelBlock]float32)(x), (*[halfBlock]byte)(frame[baseBytes:])
 		unit := unitOf(block)
-		var roots []byte
-		dst, roots = extend(binary.LittleEndian.AppendUint16(dst, unit), halfBlock)
+		binary.LittleEndian.PutUint16(frame, unit)
 		if unit == infiniteUnit {
-			clear(roots)
+			clear(roots[:])
 			continue
 		}
 		perQuarter := 4 / fromBF16(unit)
-		for i := range (*[halfBlock]byte)(roots) {
+		for i := range roots {
 			roots[i] = rootOf(block[i], perQuarter) | rootOf(block[i+halfBlock], perQuarter)<<4
 		}
 	}
-	return dst
 }
 
 func unitOf(block *[LevelBlock]float32) uint16 {
@@ -68,7 +79,30 @@ var signedSquares = [16]float32{0, 1, 4, 9, 16, 25, 36, 49, -64, -49, -36, -25, 
 // AddSquares adds the values of a result of AppendSquares to x. The frame must have the length that x implies, and may
 // hold any bytes.
 func AddSquares(x []float32, frame []byte) {
-	mustMatch(len(x)*SquareBytes, len(frame)*LevelBlock)
+	blockwise(x, frame, SquareBytes, func(r blockRange) {
+		x, frame := r.of(x, frame)
+		if hasAVX2 {
+			addSquaresAVX2(x, frame)
+		} else {
+			addSquares(x, frame)
+		}
+	})
+}
+
+// WidenSquares is AddSquares for an x that counts as zero, whatever it holds.
+func WidenSquares(x []float32, frame []byte) {
+	blockwise(x, frame, SquareBytes, func(r blockRange) {
+		x, frame := r.of(x, frame)
+		if hasAVX2 {
+			widenSquaresAVX2(x, frame)
+		} else {
+			clear(x)
+			addSquares(x, frame)
+		}
+	})
+}
+
+func addSquares(x []float32, frame []byte) {
 	for ; len(x) > 0; x, frame = x[LevelBlock:], frame[SquareBytes:] {
 		block, unit := (*[LevelBlock]float32)(x), fromBF16(binary.LittleEndian.Uint16(frame))
 		var values [len(signedSquares)]float32

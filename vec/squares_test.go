@@ -67,11 +67,58 @@ func TestSquaresOfTinyBlocksAreZero(t *testing.T) {
 	}
 }
 
-func BenchmarkSquares(b *testing.B) {
-	x, sum := slices.Repeat([]float32{1, -0.3}, 1<<15), make([]float32, 1<<16)
-	frame := AppendSquares(nil, x)
-	b.SetBytes(int64(4 * len(x)))
-	for b.Loop() {
-		AddSquares(sum, AppendSquares(frame[:0], x))
-	}
+// With a peak of 49 the unit is 1, and a root grows at the square of each odd number of halves.
+func TestSquaresAtEveryBoundary(t *testing.T) {
+	eachKernel(t, func(t *testing.T) {
+		for root := range 7 {
+			boundary := float32((2*root+1)*(2*root+1)) / 4
+			below := math.Nextafter32(boundary, 0)
+			low, high := float32(root*root), float32((root+1)*(root+1))
+			for v, want := range map[float32]float32{below: low, boundary: high, -below: -low, -boundary: -high} {
+				for i := range LevelBlock {
+					x := make([]float32, LevelBlock)
+					x[i], x[(i+1)%LevelBlock] = v, topSquare
+					if got := throughSquares(x)[i]; got != want {
+						t.Fatalf("%v at index %d became %v, want %v", v, i, got, want)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestSquaresRoundTheUnitToEven(t *testing.T) {
+	eachKernel(t, func(t *testing.T) {
+		for peak, want := range map[float32]string{
+			topSquare * (1 + 0x1p-8):           "803f",
+			topSquare * (1 + 0x1p-8 + 0x1p-16): "813f",
+			topSquare * (1 + 0x3p-8):           "823f",
+			0:                                  "8001",
+			float32(math.Inf(-1)):              "807f",
+		} {
+			x := [LevelBlock]float32{halfBlock: peak}
+			if got := hex.EncodeToString(AppendSquares(nil, x[:])[:baseBytes]); got != want {
+				t.Errorf("the unit of %v is %s, want %s", peak, got, want)
+			}
+		}
+	})
+}
+
+func TestEveryPairOfRootsHasItsValues(t *testing.T) {
+	eachKernel(t, func(t *testing.T) {
+		square := func(root int8) float32 { return float32(root) * float32(max(root, -root)) / 2 }
+		frame, got := make([]byte, SquareBytes), make([]float32, LevelBlock)
+		frame[1] = 0x3f // the unit is one half
+		for first := range 256 {
+			for i := range halfBlock {
+				frame[baseBytes+i] = byte(first + i)
+			}
+			WidenSquares(got, frame)
+			for i, roots := range frame[baseBytes:] {
+				if got[i] != square(int8(roots<<4)>>4) || got[i+halfBlock] != square(int8(roots)>>4) {
+					t.Fatalf("%#x at index %d became %v and %v", roots, i, got[i], got[i+halfBlock])
+				}
+			}
+		}
+	})
 }

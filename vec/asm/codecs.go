@@ -15,8 +15,9 @@ func codecs() {
 	order := packOrder()
 	encodeInt8(order)
 	decodeInt8()
-	encodeLevels(order)
-	addLevels()
+	combineBF16()
+	levels(order)
+	squareCode(order)
 }
 
 func encodeBF16() {
@@ -54,6 +55,20 @@ func decodeBF16() {
 	p.leave()
 }
 
+func combineBF16() {
+	TEXT("combineBF16AVX2", NOSPLIT, "func(dst, x []float32, frame []byte)")
+	l, zeros := over("dst"), zero()
+	dst, x, frame := l.floats("dst"), l.floats("x"), l.at(slice("frame"), 2)
+	l.run(func() {
+		for j := range turnVectors / 2 {
+			for k, v := range widen(op(VPERMQ, Imm(0xd8), load(frame, j)), zeros) {
+				store(op(VADDPS, v, read(x, 2*j+k)), dst, 2*j+k)
+			}
+		}
+	})
+	leave()
+}
+
 // spread leaves prefetching to encodeInt8, which takes longer and reads what is then in the cache.
 func spread() {
 	TEXT("spreadAVX2", NOSPLIT, "func(x, base []float32) (peak uint32)")
@@ -81,12 +96,6 @@ func encodeInt8(order Mem) {
 		q := op(VDIVPS, scale, op(VSUBPS, load(base, j), load(x, j)))
 		return op(VCVTPS2DQ, op(VMAXPS, bottom, op(VMINPS, top, q)))
 	}
-	l.pack(levels, level, ordered)
-	leave()
-}
-
-// pack emits the loop that stores the integers of level as bytes. ordered holds the result of packOrder.
-func (l loop) pack(levels Mem, level func(j int) Register, ordered Register) {
 	pair := func(j int) Register {
 		low := level(j)
 		return op(VPACKSSDW, level(j+1), low)
@@ -95,6 +104,7 @@ func (l loop) pack(levels Mem, level func(j int) Register, ordered Register) {
 		low := pair(0)
 		store(op(VPERMD, op(VPACKSSWB, pair(2), low), ordered), levels, 0)
 	})
+	leave()
 }
 
 func decodeInt8() {

@@ -52,6 +52,13 @@ func op(instruction func(...Op), sources ...Op) VecVirtual {
 	return result
 }
 
+// binaryOp is op for an instruction that has only one form.
+func binaryOp(instruction func(_, _, _ Op), second, first Op) VecVirtual {
+	result := YMM()
+	instruction(second, first, result)
+	return result
+}
+
 // reduce combines the eight lanes of v.
 func reduce(instruction func(...Op), v VecVirtual) Register {
 	other, result := XMM(), GP32()
