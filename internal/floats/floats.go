@@ -13,3 +13,12 @@ func LittleEndian() bool { return binary.NativeEndian.Uint16([]byte{1, 0}) == 1 
 func Bytes(values []float32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(values))), 4*len(values))
 }
+
+// View returns the values that lie in data, unless it is not aligned for them.
+func View(data []byte) (values []float32, aligned bool) {
+	first := unsafe.Pointer(unsafe.SliceData(data))
+	if uintptr(first)%unsafe.Alignof(float32(0)) != 0 {
+		return nil, false
+	}
+	return unsafe.Slice((*float32)(first), len(data)/4), true
+}
