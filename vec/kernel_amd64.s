@@ -1912,24 +1912,6 @@ DATA largeRoots<>+16(SB)/8, $0x0706060606060600
 DATA largeRoots<>+24(SB)/8, $0x0808070707070707
 GLOBL largeRoots<>(SB), RODATA|NOPTR, $32
 
-DATA seven<>+0(SB)/8, $0x0707070707070707
-DATA seven<>+8(SB)/8, $0x0707070707070707
-DATA seven<>+16(SB)/8, $0x0707070707070707
-DATA seven<>+24(SB)/8, $0x0707070707070707
-GLOBL seven<>(SB), RODATA|NOPTR, $32
-
-DATA fifteen<>+0(SB)/8, $0x0f0f0f0f0f0f0f0f
-DATA fifteen<>+8(SB)/8, $0x0f0f0f0f0f0f0f0f
-DATA fifteen<>+16(SB)/8, $0x0f0f0f0f0f0f0f0f
-DATA fifteen<>+24(SB)/8, $0x0f0f0f0f0f0f0f0f
-GLOBL fifteen<>(SB), RODATA|NOPTR, $32
-
-DATA fiveBits<>+0(SB)/8, $0x1f1f1f1f1f1f1f1f
-DATA fiveBits<>+8(SB)/8, $0x1f1f1f1f1f1f1f1f
-DATA fiveBits<>+16(SB)/8, $0x1f1f1f1f1f1f1f1f
-DATA fiveBits<>+24(SB)/8, $0x1f1f1f1f1f1f1f1f
-GLOBL fiveBits<>(SB), RODATA|NOPTR, $32
-
 // func encodeSquaresAVX2(x []float32, frame []byte)
 // Requires: AVX, AVX2, CMOV, MMX+
 TEXT ·encodeSquaresAVX2(SB), NOSPLIT, $0-48
@@ -1938,240 +1920,238 @@ TEXT ·encodeSquaresAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_len+8(FP), DX
 	LEAQ         -512(AX)(DX*4), DX
 	VMOVUPS      int8Order<>+0(SB), Y0
-	VMOVUPS      magnitude<>+0(SB), Y1
+	VMOVUPS      smallRoots<>+0(SB), Y1
+	VMOVUPS      largeRoots<>+0(SB), Y2
+	MOVL         $0x0f0f0f0f, BX
+	VMOVD        BX, X3
+	VBROADCASTSS X3, Y3
+	VPXOR        Y4, Y4, Y4
+	VMOVUPS      magnitude<>+0(SB), Y5
 	PREFETCHT0   2048(AX)
-	VPAND        (AX), Y1, Y2
-	VPAND        32(AX), Y1, Y3
-	VPMAXUD      Y2, Y3, Y2
+	VPAND        (AX), Y5, Y6
+	VPAND        32(AX), Y5, Y7
+	VPMAXUD      Y6, Y7, Y6
 	PREFETCHT0   2112(AX)
-	VPAND        64(AX), Y1, Y3
-	VPAND        96(AX), Y1, Y4
-	VPMAXUD      Y3, Y4, Y3
-	VPMAXUD      Y2, Y3, Y2
+	VPAND        64(AX), Y5, Y7
+	VPAND        96(AX), Y5, Y8
+	VPMAXUD      Y7, Y8, Y7
+	VPMAXUD      Y6, Y7, Y6
 	PREFETCHT0   2176(AX)
-	VPAND        128(AX), Y1, Y3
-	VPAND        160(AX), Y1, Y4
-	VPMAXUD      Y3, Y4, Y3
+	VPAND        128(AX), Y5, Y7
+	VPAND        160(AX), Y5, Y8
+	VPMAXUD      Y7, Y8, Y7
 	PREFETCHT0   2240(AX)
-	VPAND        192(AX), Y1, Y4
-	VPAND        224(AX), Y1, Y5
-	VPMAXUD      Y4, Y5, Y4
-	VPMAXUD      Y3, Y4, Y3
-	VPMAXUD      Y2, Y3, Y2
+	VPAND        192(AX), Y5, Y8
+	VPAND        224(AX), Y5, Y9
+	VPMAXUD      Y8, Y9, Y8
+	VPMAXUD      Y7, Y8, Y7
+	VPMAXUD      Y6, Y7, Y6
 	PREFETCHT0   2304(AX)
-	VPAND        256(AX), Y1, Y3
-	VPAND        288(AX), Y1, Y4
-	VPMAXUD      Y3, Y4, Y3
+	VPAND        256(AX), Y5, Y7
+	VPAND        288(AX), Y5, Y8
+	VPMAXUD      Y7, Y8, Y7
 	PREFETCHT0   2368(AX)
-	VPAND        320(AX), Y1, Y4
-	VPAND        352(AX), Y1, Y5
-	VPMAXUD      Y4, Y5, Y4
-	VPMAXUD      Y3, Y4, Y3
+	VPAND        320(AX), Y5, Y8
+	VPAND        352(AX), Y5, Y9
+	VPMAXUD      Y8, Y9, Y8
+	VPMAXUD      Y7, Y8, Y7
 	PREFETCHT0   2432(AX)
-	VPAND        384(AX), Y1, Y4
-	VPAND        416(AX), Y1, Y5
-	VPMAXUD      Y4, Y5, Y4
+	VPAND        384(AX), Y5, Y8
+	VPAND        416(AX), Y5, Y9
+	VPMAXUD      Y8, Y9, Y8
 	PREFETCHT0   2496(AX)
-	VPAND        448(AX), Y1, Y5
-	VPAND        480(AX), Y1, Y1
-	VPMAXUD      Y5, Y1, Y1
-	VPMAXUD      Y4, Y1, Y1
-	VPMAXUD      Y3, Y1, Y1
-	VPMAXUD      Y2, Y1, Y1
-	VEXTRACTI128 $0x01, Y1, X2
-	VPMAXUD      X2, X1, X1
-	VPSHUFD      $0x4e, X1, X2
-	VPMAXUD      X2, X1, X1
-	VPSHUFD      $0xb1, X1, X2
-	VPMAXUD      X2, X1, X1
-	VPMINUD      infinity<>+0(SB), X1, X1
-	VDIVPS       topSquare<>+0(SB), X1, X1
-	VMAXPS       minUnit<>+0(SB), X1, X1
-	VPSRLD       $0x10, X1, X2
-	VPAND        lowestBit<>+0(SB), X2, X2
-	VPADDD       belowHalf<>+0(SB), X1, X1
-	VPADDD       X2, X1, X1
-	VPAND        highWord<>+0(SB), X1, X1
-	VMOVUPS      four<>+0(SB), X2
-	VDIVPS       X1, X2, X2
+	VPAND        448(AX), Y5, Y9
+	VPAND        480(AX), Y5, Y5
+	VPMAXUD      Y9, Y5, Y5
+	VPMAXUD      Y8, Y5, Y5
+	VPMAXUD      Y7, Y5, Y5
+	VPMAXUD      Y6, Y5, Y5
+	VEXTRACTI128 $0x01, Y5, X6
+	VPMAXUD      X6, X5, X5
+	VPSHUFD      $0x4e, X5, X6
+	VPMAXUD      X6, X5, X5
+	VPSHUFD      $0xb1, X5, X6
+	VPMAXUD      X6, X5, X5
+	VPMINUD      infinity<>+0(SB), X5, X5
+	VDIVPS       topSquare<>+0(SB), X5, X5
+	VMAXPS       minUnit<>+0(SB), X5, X5
+	VPSRLD       $0x10, X5, X6
+	VPAND        lowestBit<>+0(SB), X6, X6
+	VPADDD       belowHalf<>+0(SB), X5, X5
+	VPADDD       X6, X5, X5
+	VPAND        highWord<>+0(SB), X5, X5
+	VMOVUPS      four<>+0(SB), X6
+	VDIVPS       X5, X6, X6
 
 block:
-	VPEXTRW      $0x01, X1, (CX)
-	VBROADCASTSS X2, Y3
-	VBROADCASTSS X1, Y1
-	VPCMPEQD     infinity<>+0(SB), Y1, Y4
+	VPEXTRW      $0x01, X5, (CX)
+	VBROADCASTSS X6, Y7
+	VBROADCASTSS X5, Y5
+	VPCMPEQD     infinity<>+0(SB), Y5, Y8
 	LEAQ         512(AX), BX
 	CMPQ         BX, DX
 	CMOVQHI      DX, BX
-	VMOVUPS      magnitude<>+0(SB), Y1
+	VMOVUPS      magnitude<>+0(SB), Y5
 	PREFETCHT0   2048(BX)
-	VPAND        (BX), Y1, Y2
-	VPAND        32(BX), Y1, Y5
-	VPMAXUD      Y2, Y5, Y2
+	VPAND        (BX), Y5, Y6
+	VPAND        32(BX), Y5, Y9
+	VPMAXUD      Y6, Y9, Y6
 	PREFETCHT0   2112(BX)
-	VPAND        64(BX), Y1, Y5
-	VPAND        96(BX), Y1, Y6
-	VPMAXUD      Y5, Y6, Y5
-	VPMAXUD      Y2, Y5, Y2
+	VPAND        64(BX), Y5, Y9
+	VPAND        96(BX), Y5, Y10
+	VPMAXUD      Y9, Y10, Y9
+	VPMAXUD      Y6, Y9, Y6
 	PREFETCHT0   2176(BX)
-	VPAND        128(BX), Y1, Y5
-	VPAND        160(BX), Y1, Y6
-	VPMAXUD      Y5, Y6, Y5
+	VPAND        128(BX), Y5, Y9
+	VPAND        160(BX), Y5, Y10
+	VPMAXUD      Y9, Y10, Y9
 	PREFETCHT0   2240(BX)
-	VPAND        192(BX), Y1, Y6
-	VPAND        224(BX), Y1, Y7
-	VPMAXUD      Y6, Y7, Y6
-	VPMAXUD      Y5, Y6, Y5
-	VPMAXUD      Y2, Y5, Y2
+	VPAND        192(BX), Y5, Y10
+	VPAND        224(BX), Y5, Y11
+	VPMAXUD      Y10, Y11, Y10
+	VPMAXUD      Y9, Y10, Y9
+	VPMAXUD      Y6, Y9, Y6
 	PREFETCHT0   2304(BX)
-	VPAND        256(BX), Y1, Y5
-	VPAND        288(BX), Y1, Y6
-	VPMAXUD      Y5, Y6, Y5
+	VPAND        256(BX), Y5, Y9
+	VPAND        288(BX), Y5, Y10
+	VPMAXUD      Y9, Y10, Y9
 	PREFETCHT0   2368(BX)
-	VPAND        320(BX), Y1, Y6
-	VPAND        352(BX), Y1, Y7
-	VPMAXUD      Y6, Y7, Y6
-	VPMAXUD      Y5, Y6, Y5
+	VPAND        320(BX), Y5, Y10
+	VPAND        352(BX), Y5, Y11
+	VPMAXUD      Y10, Y11, Y10
+	VPMAXUD      Y9, Y10, Y9
 	PREFETCHT0   2432(BX)
-	VPAND        384(BX), Y1, Y6
-	VPAND        416(BX), Y1, Y7
-	VPMAXUD      Y6, Y7, Y6
+	VPAND        384(BX), Y5, Y10
+	VPAND        416(BX), Y5, Y11
+	VPMAXUD      Y10, Y11, Y10
 	PREFETCHT0   2496(BX)
-	VPAND        448(BX), Y1, Y7
-	VPAND        480(BX), Y1, Y1
-	VPMAXUD      Y7, Y1, Y1
-	VPMAXUD      Y6, Y1, Y1
-	VPMAXUD      Y5, Y1, Y1
-	VPMAXUD      Y2, Y1, Y1
-	VEXTRACTI128 $0x01, Y1, X2
-	VPMAXUD      X2, X1, X1
-	VPSHUFD      $0x4e, X1, X2
-	VPMAXUD      X2, X1, X1
-	VPSHUFD      $0xb1, X1, X2
-	VPMAXUD      X2, X1, X1
-	VPMINUD      infinity<>+0(SB), X1, X1
-	VDIVPS       topSquare<>+0(SB), X1, X1
-	VMAXPS       minUnit<>+0(SB), X1, X1
-	VPSRLD       $0x10, X1, X2
-	VPAND        lowestBit<>+0(SB), X2, X2
-	VPADDD       belowHalf<>+0(SB), X1, X1
-	VPADDD       X2, X1, X1
-	VPAND        highWord<>+0(SB), X1, X1
-	VMOVUPS      four<>+0(SB), X2
-	VDIVPS       X1, X2, X2
-	VMOVAPS      X1, X1
-	VMOVAPS      X2, X2
-	VMULPS       32(AX), Y3, Y5
-	VCVTTPS2DQ   Y5, Y5
-	VMULPS       (AX), Y3, Y6
-	VCVTTPS2DQ   Y6, Y6
-	VPACKSSDW    Y5, Y6, Y5
-	VMULPS       96(AX), Y3, Y6
-	VCVTTPS2DQ   Y6, Y6
-	VMULPS       64(AX), Y3, Y7
-	VCVTTPS2DQ   Y7, Y7
-	VPACKSSDW    Y6, Y7, Y6
-	VPABSW       Y6, Y7
-	VPABSW       Y5, Y8
-	VPACKUSWB    Y7, Y8, Y7
-	VPADDB       seven<>+0(SB), Y7, Y7
-	VPSRLW       $0x03, Y7, Y7
-	VPAND        fiveBits<>+0(SB), Y7, Y7
-	VMOVUPS      smallRoots<>+0(SB), Y8
-	VPSHUFB      Y7, Y8, Y8
-	VPSUBUSB     fifteen<>+0(SB), Y7, Y7
-	VMOVUPS      largeRoots<>+0(SB), Y9
-	VPSHUFB      Y7, Y9, Y7
-	VPMAXUB      Y8, Y7, Y7
-	VPACKSSWB    Y6, Y5, Y5
-	VPSIGNB      Y5, Y7, Y5
-	VPAND        fifteen<>+0(SB), Y5, Y5
-	VMULPS       288(AX), Y3, Y6
-	VCVTTPS2DQ   Y6, Y6
-	VMULPS       256(AX), Y3, Y7
-	VCVTTPS2DQ   Y7, Y7
-	VPACKSSDW    Y6, Y7, Y6
-	VMULPS       352(AX), Y3, Y7
-	VCVTTPS2DQ   Y7, Y7
-	VMULPS       320(AX), Y3, Y8
-	VCVTTPS2DQ   Y8, Y8
-	VPACKSSDW    Y7, Y8, Y7
-	VPABSW       Y7, Y8
-	VPABSW       Y6, Y9
-	VPACKUSWB    Y8, Y9, Y8
-	VPADDB       seven<>+0(SB), Y8, Y8
-	VPSRLW       $0x03, Y8, Y8
-	VPAND        fiveBits<>+0(SB), Y8, Y8
-	VMOVUPS      smallRoots<>+0(SB), Y9
-	VPSHUFB      Y8, Y9, Y9
-	VPSUBUSB     fifteen<>+0(SB), Y8, Y8
-	VMOVUPS      largeRoots<>+0(SB), Y10
-	VPSHUFB      Y8, Y10, Y8
-	VPMAXUB      Y9, Y8, Y8
-	VPACKSSWB    Y7, Y6, Y6
-	VPSIGNB      Y6, Y8, Y6
-	VPAND        fifteen<>+0(SB), Y6, Y6
-	VPSLLW       $0x04, Y6, Y6
-	VPOR         Y5, Y6, Y5
-	VPANDN       Y5, Y4, Y5
-	VPERMD       Y5, Y0, Y5
+	VPAND        448(BX), Y5, Y11
+	VPAND        480(BX), Y5, Y5
+	VPMAXUD      Y11, Y5, Y5
+	VPMAXUD      Y10, Y5, Y5
+	VPMAXUD      Y9, Y5, Y5
+	VPMAXUD      Y6, Y5, Y5
+	VEXTRACTI128 $0x01, Y5, X6
+	VPMAXUD      X6, X5, X5
+	VPSHUFD      $0x4e, X5, X6
+	VPMAXUD      X6, X5, X5
+	VPSHUFD      $0xb1, X5, X6
+	VPMAXUD      X6, X5, X5
+	VPMINUD      infinity<>+0(SB), X5, X5
+	VDIVPS       topSquare<>+0(SB), X5, X5
+	VMAXPS       minUnit<>+0(SB), X5, X5
+	VPSRLD       $0x10, X5, X6
+	VPAND        lowestBit<>+0(SB), X6, X6
+	VPADDD       belowHalf<>+0(SB), X5, X5
+	VPADDD       X6, X5, X5
+	VPAND        highWord<>+0(SB), X5, X5
+	VMOVUPS      four<>+0(SB), X6
+	VDIVPS       X5, X6, X6
+	VMOVAPS      X5, X5
+	VMOVAPS      X6, X6
+	VMULPS       32(AX), Y7, Y9
+	VCVTTPS2DQ   Y9, Y9
+	VMULPS       (AX), Y7, Y10
+	VCVTTPS2DQ   Y10, Y10
+	VPACKSSDW    Y9, Y10, Y9
+	VMULPS       96(AX), Y7, Y10
+	VCVTTPS2DQ   Y10, Y10
+	VMULPS       64(AX), Y7, Y11
+	VCVTTPS2DQ   Y11, Y11
+	VPACKSSDW    Y10, Y11, Y10
+	VPACKSSWB    Y10, Y9, Y11
+	VPABSW       Y10, Y10
+	VPABSW       Y9, Y9
+	VPACKUSWB    Y10, Y9, Y9
+	VPAVGB       Y4, Y9, Y9
+	VPAVGB       Y4, Y9, Y9
+	VPAVGB       Y4, Y9, Y9
+	VPSHUFB      Y9, Y1, Y10
+	VPSUBUSB     Y3, Y9, Y9
+	VPSHUFB      Y9, Y2, Y9
+	VPMAXUB      Y10, Y9, Y9
+	VPSIGNB      Y11, Y9, Y9
+	VPAND        Y3, Y9, Y9
+	VMULPS       288(AX), Y7, Y10
+	VCVTTPS2DQ   Y10, Y10
+	VMULPS       256(AX), Y7, Y11
+	VCVTTPS2DQ   Y11, Y11
+	VPACKSSDW    Y10, Y11, Y10
+	VMULPS       352(AX), Y7, Y11
+	VCVTTPS2DQ   Y11, Y11
+	VMULPS       320(AX), Y7, Y12
+	VCVTTPS2DQ   Y12, Y12
+	VPACKSSDW    Y11, Y12, Y11
+	VPACKSSWB    Y11, Y10, Y12
+	VPABSW       Y11, Y11
+	VPABSW       Y10, Y10
+	VPACKUSWB    Y11, Y10, Y10
+	VPAVGB       Y4, Y10, Y10
+	VPAVGB       Y4, Y10, Y10
+	VPAVGB       Y4, Y10, Y10
+	VPSHUFB      Y10, Y1, Y11
+	VPSUBUSB     Y3, Y10, Y10
+	VPSHUFB      Y10, Y2, Y10
+	VPMAXUB      Y11, Y10, Y10
+	VPSIGNB      Y12, Y10, Y10
+	VPAND        Y3, Y10, Y10
+	VPSLLW       $0x04, Y10, Y10
+	VPOR         Y9, Y10, Y9
+	VPANDN       Y9, Y8, Y9
+	VPERMD       Y9, Y0, Y9
 	PREFETCHT0   2050(CX)
-	VMOVUPS      Y5, 2(CX)
-	VMULPS       160(AX), Y3, Y5
-	VCVTTPS2DQ   Y5, Y5
-	VMULPS       128(AX), Y3, Y6
-	VCVTTPS2DQ   Y6, Y6
-	VPACKSSDW    Y5, Y6, Y5
-	VMULPS       224(AX), Y3, Y6
-	VCVTTPS2DQ   Y6, Y6
-	VMULPS       192(AX), Y3, Y7
+	VMOVUPS      Y9, 2(CX)
+	VMULPS       160(AX), Y7, Y9
+	VCVTTPS2DQ   Y9, Y9
+	VMULPS       128(AX), Y7, Y10
+	VCVTTPS2DQ   Y10, Y10
+	VPACKSSDW    Y9, Y10, Y9
+	VMULPS       224(AX), Y7, Y10
+	VCVTTPS2DQ   Y10, Y10
+	VMULPS       192(AX), Y7, Y11
+	VCVTTPS2DQ   Y11, Y11
+	VPACKSSDW    Y10, Y11, Y10
+	VPACKSSWB    Y10, Y9, Y11
+	VPABSW       Y10, Y10
+	VPABSW       Y9, Y9
+	VPACKUSWB    Y10, Y9, Y9
+	VPAVGB       Y4, Y9, Y9
+	VPAVGB       Y4, Y9, Y9
+	VPAVGB       Y4, Y9, Y9
+	VPSHUFB      Y9, Y1, Y10
+	VPSUBUSB     Y3, Y9, Y9
+	VPSHUFB      Y9, Y2, Y9
+	VPMAXUB      Y10, Y9, Y9
+	VPSIGNB      Y11, Y9, Y9
+	VPAND        Y3, Y9, Y9
+	VMULPS       416(AX), Y7, Y10
+	VCVTTPS2DQ   Y10, Y10
+	VMULPS       384(AX), Y7, Y11
+	VCVTTPS2DQ   Y11, Y11
+	VPACKSSDW    Y10, Y11, Y10
+	VMULPS       480(AX), Y7, Y11
+	VCVTTPS2DQ   Y11, Y11
+	VMULPS       448(AX), Y7, Y7
 	VCVTTPS2DQ   Y7, Y7
-	VPACKSSDW    Y6, Y7, Y6
-	VPABSW       Y6, Y7
-	VPABSW       Y5, Y8
-	VPACKUSWB    Y7, Y8, Y7
-	VPADDB       seven<>+0(SB), Y7, Y7
-	VPSRLW       $0x03, Y7, Y7
-	VPAND        fiveBits<>+0(SB), Y7, Y7
-	VMOVUPS      smallRoots<>+0(SB), Y8
-	VPSHUFB      Y7, Y8, Y8
-	VPSUBUSB     fifteen<>+0(SB), Y7, Y7
-	VMOVUPS      largeRoots<>+0(SB), Y9
-	VPSHUFB      Y7, Y9, Y7
-	VPMAXUB      Y8, Y7, Y7
-	VPACKSSWB    Y6, Y5, Y5
-	VPSIGNB      Y5, Y7, Y5
-	VPAND        fifteen<>+0(SB), Y5, Y5
-	VMULPS       416(AX), Y3, Y6
-	VCVTTPS2DQ   Y6, Y6
-	VMULPS       384(AX), Y3, Y7
-	VCVTTPS2DQ   Y7, Y7
-	VPACKSSDW    Y6, Y7, Y6
-	VMULPS       480(AX), Y3, Y7
-	VCVTTPS2DQ   Y7, Y7
-	VMULPS       448(AX), Y3, Y3
-	VCVTTPS2DQ   Y3, Y3
-	VPACKSSDW    Y7, Y3, Y3
-	VPABSW       Y3, Y7
-	VPABSW       Y6, Y8
-	VPACKUSWB    Y7, Y8, Y7
-	VPADDB       seven<>+0(SB), Y7, Y7
-	VPSRLW       $0x03, Y7, Y7
-	VPAND        fiveBits<>+0(SB), Y7, Y7
-	VMOVUPS      smallRoots<>+0(SB), Y8
-	VPSHUFB      Y7, Y8, Y8
-	VPSUBUSB     fifteen<>+0(SB), Y7, Y7
-	VMOVUPS      largeRoots<>+0(SB), Y9
-	VPSHUFB      Y7, Y9, Y7
-	VPMAXUB      Y8, Y7, Y7
-	VPACKSSWB    Y3, Y6, Y3
-	VPSIGNB      Y3, Y7, Y3
-	VPAND        fifteen<>+0(SB), Y3, Y3
-	VPSLLW       $0x04, Y3, Y3
-	VPOR         Y5, Y3, Y3
-	VPANDN       Y3, Y4, Y3
-	VPERMD       Y3, Y0, Y3
-	VMOVUPS      Y3, 34(CX)
+	VPACKSSDW    Y11, Y7, Y7
+	VPACKSSWB    Y7, Y10, Y11
+	VPABSW       Y7, Y7
+	VPABSW       Y10, Y10
+	VPACKUSWB    Y7, Y10, Y7
+	VPAVGB       Y4, Y7, Y7
+	VPAVGB       Y4, Y7, Y7
+	VPAVGB       Y4, Y7, Y7
+	VPSHUFB      Y7, Y1, Y10
+	VPSUBUSB     Y3, Y7, Y7
+	VPSHUFB      Y7, Y2, Y7
+	VPMAXUB      Y10, Y7, Y7
+	VPSIGNB      Y11, Y7, Y7
+	VPAND        Y3, Y7, Y7
+	VPSLLW       $0x04, Y7, Y7
+	VPOR         Y9, Y7, Y7
+	VPANDN       Y7, Y8, Y7
+	VPERMD       Y7, Y0, Y7
+	VMOVUPS      Y7, 34(CX)
 	ADDQ         $0x00000200, AX
 	ADDQ         $0x00000042, CX
 	CMPQ         AX, DX

@@ -68,31 +68,35 @@ func unitFinder(infinity Mem) func(x Mem) (unit, perQuarter VecVirtual) {
 //
 // The root grows at the odd squares of quarters, each of which is one more than a multiple of 8. So it is a function of
 // the quarters divided by 8 and rounded up. That is at most 25, and needs two tables of 16 entries.
-func rootFinder() func(x Mem, perQuarter Register) Register {
-	var roots []uint8
-	for eighths := range 31 {
-		roots = append(roots, uint8(math.Sqrt(float64(8*eighths))+1)/2)
-	}
-	small, large := constant("smallRoots", roots[:16]...), constant("largeRoots", append([]uint8{0}, roots[16:]...)...)
-	seven, fifteen := constant[uint8]("seven", 7), constant[uint8]("fifteen", 15)
-	fiveBits := constant[uint8]("fiveBits", 31)
+func rootFinder(tables [2]Mem) func(x Mem, perQuarter Register) Register {
+	small, large, fifteen, zeros := op(VMOVUPS, tables[0]), op(VMOVUPS, tables[1]), repeat(0x0f0f0f0f), zero()
 	return func(x Mem, perQuarter Register) Register {
 		quarters := func(j int) Register { return op(VCVTTPS2DQ, op(VMULPS, x.Offset(j*vectorBytes), perQuarter)) }
 		low, high := op(VPACKSSDW, quarters(1), quarters(0)), op(VPACKSSDW, quarters(3), quarters(2))
-		sizes := op(VPACKUSWB, op(VPABSW, high), op(VPABSW, low))
-		eighths := binaryOp(VPAND, fiveBits, op(VPSRLW, Imm(3), op(VPADDB, seven, sizes)))
-		root := op(VPMAXUB, // an index above 15 finds a smaller root in the first table than in the second
-			op(VPSHUFB, eighths, op(VMOVUPS, small)), op(VPSHUFB, op(VPSUBUSB, fifteen, eighths), op(VMOVUPS, large)))
-		return binaryOp(VPAND, fifteen, binaryOp(VPSIGNB, op(VPACKSSWB, high, low), root))
+		signs, index := op(VPACKSSWB, high, low), op(VPACKUSWB, op(VPABSW, high), op(VPABSW, low))
+		for range 3 {
+			VPAVGB(zeros, index, index)
+		}
+		// An index above 15 finds a smaller root in the first table than in the second.
+		root := op(VPMAXUB, op(VPSHUFB, index, small), op(VPSHUFB, op(VPSUBUSB, fifteen, index), large))
+		return binaryOp(VPAND, fifteen, binaryOp(VPSIGNB, signs, root))
 	}
+}
+
+func rootTables() [2]Mem {
+	var roots []uint8
+	for index := range 31 {
+		roots = append(roots, uint8(math.Sqrt(float64(8*index))+1)/2)
+	}
+	return [2]Mem{constant("smallRoots", roots[:16]...), constant("largeRoots", append([]uint8{0}, roots[16:]...)...)}
 }
 
 // encodeSquares finds each unit one block early, so that the roots need not wait for its two divisions.
 func encodeSquares(packOrder Mem) {
 	infinity := constant[uint32]("infinity", 0x7f800000)
-	unitOf, rootsOf := unitFinder(infinity), rootFinder()
+	unitOf, tables := unitFinder(infinity), rootTables()
 	b := overBlocks("encodeSquaresAVX2", rootBytes)
-	ordered := op(VMOVUPS, packOrder)
+	ordered, rootsOf := op(VMOVUPS, packOrder), rootFinder(tables)
 	unit, perQuarter := unitOf(b.x)
 	b.run(func() {
 		VPEXTRW(Imm(1), unit, b.head)
