@@ -54,8 +54,9 @@ func TestLaunchedRunResumes(t *testing.T) {
 	t.Parallel()
 	for _, r := range []stoppedRun{
 		{release: third, name: "project-ahtcg4", library: "numpy", position: 185, total: 400, resumed: 0.05},
-		// This script prints a final error only if AdamW has kept its state, and the peers have shared a batch again.
+		// These scripts print a final error only if AdamW has kept its state, and the peers have shared a batch again.
 		{release: fourth, name: "project-wbjrco", library: "torch", position: 29, total: 60, resumed: 0.03, final: 0.01},
+		{release: fifth, name: "project-f2d7vk", library: "torch", position: 29, total: 60, resumed: 0.03, final: 0.01},
 	} {
 		t.Run(r.release, r.resume)
 	}
@@ -129,11 +130,17 @@ func (r stoppedRun) checkOutput(t *testing.T, output string) {
 func TestFinishedRunKeepsItsResults(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
-	python := testkit.Python(t, "numpy")
-	dir := project(t, fourth, "finished")
+	t.Run(fourth, func(t *testing.T) { checkFinished(t, fourth, testkit.Python(t, "numpy"), "losses.json") })
+	t.Run(fifth, func(t *testing.T) { checkFinished(t, fifth, testkit.Python(t, "torch"), "steps.json") })
+}
+
+// checkFinished checks a project whose script has written a file to the folder out.
+func checkFinished(t *testing.T, release, python, file string) {
+	t.Helper()
+	dir := project(t, release, "finished")
+	const printModel = `import numpy; print({name: w.tolist() for name, w in sorted(numpy.load("model.npz").items())})`
 	results := func() string {
-		weights := command(t, dir, python, "-c", `import numpy; print(numpy.load("model.npz")["w"].tolist())`)
-		return output(t, weights) + read(t, dir, "out", "losses.json")
+		return output(t, command(t, dir, python, "-c", printModel)) + read(t, dir, "out", file)
 	}
 	want := results()
 	for _, repeat := range []func() string{

@@ -27,6 +27,7 @@ const (
 	second = "9adf36b573a1"
 	third  = "cc14d165ea3b"
 	fourth = "f0e121ae99b2"
+	fifth  = "bf65db69cc8b"
 )
 
 // programDir is the folder of the binary under test.
@@ -117,7 +118,7 @@ func read(t *testing.T, path ...string) string {
 func recorded(t *testing.T, name string) string {
 	t.Helper()
 	var all strings.Builder
-	for _, release := range []string{first, second, third, fourth} {
+	for _, release := range []string{first, second, third, fourth, fifth} {
 		all.WriteString(read(t, "testdata", release, name))
 	}
 	return all.String()

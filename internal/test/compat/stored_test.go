@@ -45,6 +45,7 @@ var peers = []struct {
 	{fourth, "mesh-trickle", "a", 272, "accuracy", 0.9361111111111111},
 	{fourth, "sites", "a", 2000, "accuracy", 0.95},
 	{fourth, "sites", "b", 2000, "accuracy", 0.9666666666666667},
+	{fifth, "mesh-summed", "a", 300, "accuracy", 0.9361111111111111},
 }
 
 // progress is the part of a checkpoint's machine.json that the third release added.
@@ -209,6 +210,10 @@ func TestInvitationsOpen(t *testing.T) {
 			`goal: "sooner"`, "compress: true", `balance: "samples"`,
 		},
 		fourth: {"released-mesh-auto", "5bd5-dade", "/ip4/127.0.0.1/tcp/36353/p2p/12D3KooWBgzWZug", `batches: "auto"`},
+		fifth: {
+			"project-f2d7vk", "5145-12ed", "/ip4/127.0.0.1/tcp/14647/p2p/12D3KooWMC4ZkSU", `graph: "full"`,
+			`hash_seed: "2808300395"`, `speakers: ["peer-1", "peer-2"]`,
+		},
 	} {
 		dir := t.TempDir()
 		out, log := run(t, starling(t, dir, "join", "--no-start", lines(read(t, "testdata", release, "invitation.txt"))[0]))
@@ -255,8 +260,8 @@ func TestEventLogsReadWhole(t *testing.T) {
 		}
 		return err
 	}))
-	if logs != 57 {
-		t.Errorf("found %d logs, want 57", logs)
+	if logs != 67 {
+		t.Errorf("found %d logs, want 67", logs)
 	}
 }
 
@@ -276,10 +281,13 @@ func cells(t *testing.T, text string) map[string]string {
 
 func TestRunFolderReports(t *testing.T) {
 	t.Parallel()
-	lastPlots := map[string]string{
-		first: "waits-dpsgd", second: "influence-trickle", third: "waits-coded", fourth: "waits-coded",
-	}
-	for release, last := range lastPlots {
+	for release, plots := range map[string]struct{ prefix, last string }{
+		first:  {"01-released-net-", "waits-dpsgd"},
+		second: {"01-released-net-", "influence-trickle"},
+		third:  {"01-released-net-", "waits-coded"},
+		fourth: {"01-released-net-", "waits-coded"},
+		fifth:  {"02-released-net-batches-shared-", "waits-auto"},
+	} {
 		dir := stored(t, release, "testnet")
 		run(t, starling(t, dir, "report", "runs"))
 		got := cells(t, read(t, dir, "runs", "report.csv"))
@@ -288,8 +296,8 @@ func TestRunFolderReports(t *testing.T) {
 				t.Errorf("%s: %s is %q, want %q", release, cell, value, want)
 			}
 		}
-		for _, plot := range []string{"accuracy", "loss", "staleness", "topology", "influence-auto", last} {
-			if !strings.Contains(read(t, dir, "runs", "plots", "01-released-net-"+plot+".svg"), "<svg") {
+		for _, plot := range []string{"accuracy", "loss", "staleness", "topology", "influence-auto", plots.last} {
+			if !strings.Contains(read(t, dir, "runs", "plots", plots.prefix+plot+".svg"), "<svg") {
 				t.Errorf("%s: plot %s is not an SVG image", release, plot)
 			}
 		}
@@ -302,6 +310,7 @@ func TestManifestsRun(t *testing.T) {
 	checkManifestsRun(t, second, "runs/2026-12-26T19-01-25-released-net/", 0.81)
 	checkManifestsRun(t, third, "runs/2026-12-30T14-15-28-released-net/", 0.70)
 	checkManifestsRun(t, fourth, "runs/2027-01-02T07-11-02-released-net/", 0.35)
+	checkManifestsRun(t, fifth, "runs/2027-01-04T13-02-13-released-net/", 0.55)
 }
 
 // checkManifestsRun runs a stored manifest and its copy in a run folder. Every run must reach the given accuracy.

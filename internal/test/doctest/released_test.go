@@ -25,6 +25,12 @@ var released = map[string][]string{
 		"reference/ENDING", "reference/PROTOCOL", "reference/PYTHON-HOOKS", "reference/SPEAKER", "reference/THREATS",
 		"reference/TRAINER", "reference/WARNINGS",
 	},
+	"0.5.0": {
+		"BENCHMARKS", "CLUSTERS", "FINETUNING", "INSTALL", "LIBRARY", "MONITORING", "PYTORCH", "internals/ARCHITECTURE",
+		"lab/ALGORITHMS", "lab/RECIPE-BENCHMARKS", "lab/SIMULATOR", "reference/BATCHES", "reference/CONFIGURATION",
+		"reference/ENDING", "reference/LAUNCHER", "reference/PROTOCOL", "reference/PYTHON-HOOKS", "reference/SPEAKER",
+		"reference/THREATS", "reference/TRAINER", "reference/WARNINGS",
+	},
 }
 
 // moved reports whether the page only links to the place that its text has now.
