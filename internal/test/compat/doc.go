@@ -8,6 +8,7 @@
 //	surface.txt         commands, flags, configuration keys, recipes, metrics, routes and Python names
 //	api.txt             the Go API, one declaration, field or method per line
 //	wire/               one packet of each kind in wire versions 3 and 4
+//	sums/               one message of each kind about sums, and conversations of peers and of a script
 //	python-modules.txt  the paths of Python modules
 //	invitation.txt      an invitation
 //
