@@ -60,6 +60,13 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--logs", type=Path, help="a directory that receives the agents' output and events")
 
 
+def capped(command: Sequence[str], size: float) -> list[str]:
+    """Return a command whose processes may each allocate at most size bytes."""
+    _, hard = resource.getrlimit(resource.RLIMIT_DATA)
+    cap = int(size) if hard == resource.RLIM_INFINITY else min(int(size), hard)
+    return ["sh", "-c", f'ulimit -d {cap // 1024} && exec "$@"', "sh", *command]
+
+
 def link_limits(mbit: float) -> list[str]:
     """Return the settings that limit an agent's link in each direction. There are none for 0."""
     return [f"network.{direction}_limit={mbit:g}Mbit" for direction in ("upload", "download") if mbit]
@@ -117,14 +124,11 @@ class Agent:
         settings += [] if script else ["worker.kind=attach"]
         command = [self._options.binary, "exec" if script else "up", "--listen", self._listen, "--http", ""]
         command += [f"--set={setting}" for setting in settings] + [f"--peer={other.address}" for other in others]
-        cap = int(self._options.memory * 1e9 / (1 + len(others)))
-        _, hard = resource.getrlimit(resource.RLIMIT_DATA)
-        cap = cap if hard == resource.RLIM_INFINITY else min(cap, hard)
-        capped = [*self._prefix, "sh", "-c", f'ulimit -d {cap // 1024} && exec "$@"', "sh", *command, "--", *script]
+        command = [*self._prefix, *capped([*command, "--", *script], self._options.memory * 1e9 / (1 + len(others)))]
         self._port.close()
         self._deadline = time.monotonic() + self._options.timeout
         with (self.folder / "log").open("w") as log:
-            self._process = subprocess.Popen(capped, cwd=self.folder, env=ENVIRONMENT, stdout=log, stderr=log)
+            self._process = subprocess.Popen(command, cwd=self.folder, env=ENVIRONMENT, stdout=log, stderr=log)
 
     def sample(self) -> bool:
         """Update peak, and report whether the agent is running."""

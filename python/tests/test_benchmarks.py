@@ -51,3 +51,15 @@ def test_descendants_include_grandchildren(load):
     with subprocess.Popen(script, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
         grandchild = int(child.stdout.readline())
         assert {child.pid, grandchild} <= load("alternatives.usage").descendants().keys()
+
+
+def test_overhead_compares_the_medians_of_the_arms(load):
+    module = load("overhead.table")
+    results = {
+        "alone": [module.Result(step, 10, 0, 0, 0) for step in (0.05, 0.04, 0.09)],
+        "exact": [module.Result(0.025, wall, 1.4, 8e6, 12e6) for wall in (8, 30, 7)],
+    }
+    assert list(module.lines(module.ROWS[2], results)) == [
+        "| 1 M, 100, 50 ms | alone | 50.00 ms | 40.00 to 90.00 | - | 1.00x | 1.00x | - | - | - | - |",
+        "| 1 M, 100, 50 ms | exact | 25.00 ms | 25.00 to 25.00 | - | 0.50x | 1.25x | 1.40x | 8 MB | 2.00 | 3.00 |",
+    ]

@@ -1,0 +1,1 @@
+"""The time that sharing a batch adds to a step."""
