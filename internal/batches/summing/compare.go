@@ -66,8 +66,7 @@ func (m *Machine) checkDrift() {
 		return
 	}
 	m.countDrift(s.At.Step)
-	s.At = Head{Step: s.At.Step, Depth: max(s.At.Depth, 1) - 1, Chain: hash(s.At.Chain, uint64(s.id))}
-	m.restartLog(s.At)
+	m.disownState()
 }
 
 func (p *Probe) differs(other *Probe) bool {

@@ -31,7 +31,8 @@ func MaxState(size int) int64 { return 64<<20 + 64*int64(size) }
 func (m *Machine) requestCopy() bool {
 	head := m.self.Head
 	canGive := func(l *link) bool {
-		return l != nil && l.Phase != Absent && l.Head.beats(head) && !m.passed(l.movedAt.Add(hungAfter+l.wholeStep()))
+		isPresent := l != nil && l.Phase != Absent && !l.silent
+		return isPresent && l.Head.beats(head) && !m.passed(l.movedAt.Add(hungAfter+l.wholeStep()))
 	}
 	keepsUp := func(l *link) bool { return !l.Full && l.Want == Request{} }
 	current := m.peer(m.self.Want.Donor)
@@ -54,6 +55,13 @@ func (m *Machine) requestCopy() bool {
 		m.self.Want = Request{Donor: donor.id, Step: step, Serial: m.copy.serial}
 	}
 	return donor != nil
+}
+
+// disownState gives the trainer's state a head that no other peer has, and that its former equals beat.
+func (m *Machine) disownState() {
+	s := m.self
+	s.At = Head{Step: s.At.Step, Depth: max(s.At.Depth, 1) - 1, Chain: hash(s.At.Chain, uint64(s.id))}
+	m.restartLog(s.At)
 }
 
 func (m *Machine) cancelCopy() {

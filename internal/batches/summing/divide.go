@@ -53,7 +53,8 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 		up, down := m.ratesOf(l)
 		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down})
 	}
-	for _, l := range filter(m.group, func(l *link) bool { return l.Phase != Absent && !slices.Contains(takers, l) }) {
+	needsSum := func(l *link) bool { return l.Phase != Absent && !l.silent && !slices.Contains(takers, l) }
+	for _, l := range filter(m.group, needsSum) {
 		up, down := m.ratesOf(l)
 		step.Peers = append(step.Peers, stepcost.Peer{Up: up, Down: down, Busy: true})
 	}

@@ -15,6 +15,9 @@ type link struct {
 	name   protocol.Peer
 	id     ID
 
+	speaking speaking
+	listening
+
 	told     Status       // of this peer
 	queue    []Message    // bulk messages that wait for the window
 	inFlight int          // those that await Sent
@@ -65,7 +68,9 @@ func (m *Machine) link(name protocol.Peer) *link {
 
 func (m *Machine) addLink(name protocol.Peer) {
 	m.removeLink(name)
-	m.links = append(m.links, newLink(name))
+	l := newLink(name)
+	l.speaking.newsAt = m.now
+	m.links = append(m.links, l)
 	slices.SortFunc(m.links, byID)
 	m.listLinks()
 }
@@ -75,15 +80,20 @@ func (m *Machine) removeLink(name protocol.Peer) {
 	if l == nil {
 		return
 	}
+	m.links = filter(m.links, func(other *link) bool { return other != l })
+	m.doWithout(l)
+	m.listLinks()
+}
+
+// doWithout stops waiting for the chunks and the state that a peer was to send.
+func (m *Machine) doWithout(l *link) {
 	if l.id == m.self.Want.Donor {
 		m.cancelCopy()
 	}
-	m.links = filter(m.links, func(other *link) bool { return other != l })
 	m.log.gapUntil = m.self.Head.Step + 2
 	for _, other := range m.links { // their answers may have relied on chunks in its inbox
 		other.asked = Head{}
 	}
-	m.listLinks()
 }
 
 func (m *Machine) disconnect(l *link) {
@@ -107,15 +117,9 @@ func (m *Machine) receive(e Received) {
 	if l == nil {
 		return
 	}
+	l.hear(m.now)
 	if status, ok := e.Message.(Status); ok {
-		if status.Head != l.Head {
-			l.movedAt = m.now
-		}
-		relinked := !slices.Equal(items(l.Links), items(status.Links))
-		if l.Status = status; relinked {
-			m.regroup()
-		}
-		m.compareData(l)
+		m.receiveStatus(l, status)
 	}
 	if !slices.Contains(m.group, l) {
 		return
@@ -136,6 +140,19 @@ func (m *Machine) receive(e Received) {
 		m.timeArrival(l, len(message.Data), !message.Last)
 		m.receiveCopy(l, message)
 	}
+}
+
+func (m *Machine) receiveStatus(l *link, status Status) {
+	earlier := l.Status
+	l.Status = status
+	if status.Head != earlier.Head {
+		l.movedAt = m.now
+	}
+	if !slices.Equal(items(earlier.Links), items(status.Links)) {
+		m.regroup()
+	}
+	l.hearContact(earlier.Contact)
+	m.compareData(l)
 }
 
 func (m *Machine) receiveChunk(l *link, c Chunk) {
@@ -167,10 +184,12 @@ func (m *Machine) handleSent(to protocol.Peer) {
 	}
 }
 
-// flush sends this peer's status if it has changed, and as much of the queue as the window allows.
+// flush sends this peer's status if it has changed, and as much of the queue as the window allows. If that leaves the
+// link without a message for as long as this peer has promised, it repeats the status.
 func (m *Machine) flush(l *link) {
-	if l.told != m.self.Status && slices.Contains(items(m.self.Links), l.id) {
-		l.told = m.self.Status
+	if status := m.statusFor(l); l.told != status && slices.Contains(items(m.self.Links), l.id) {
+		l.told = status
+		l.speaking.speak(m.now)
 		m.emit(Send{To: l.name, Message: l.told})
 	}
 	for len(l.queue) > 0 && l.inFlight < window {
@@ -178,6 +197,11 @@ func (m *Machine) flush(l *link) {
 		l.queue[0] = nil
 		l.queue = l.queue[1:]
 		l.inFlight++
+		l.speaking.speak(m.now)
+	}
+	if m.now >= l.repeatAt() {
+		l.speaking.sentAt = m.now
+		m.emit(Send{To: l.name, Message: l.told})
 	}
 }
 

@@ -66,6 +66,7 @@ func (m *Machine) append(r record) {
 	m.log.records = append(m.log.records, r)
 	m.self.Last = r.Entry
 	m.moveHead(r.head())
+	m.renewPromises(&r.Plan)
 }
 
 func (m *Machine) moveHead(h Head) {
@@ -119,7 +120,7 @@ func (m *Machine) source() (best *link) {
 		isAhead := l.Head.Chain != 0 && l.Head.Step > head.Step && l.Head.Depth-head.Depth == l.Head.Step-head.Step
 		lacks := l.answer == Answer{Parent: head}
 		switch {
-		case !isAhead || lacks:
+		case !isAhead || lacks || l.silent:
 		case l.asked == head:
 			return l
 		case best == nil || l.entryAfter(head) != nil:

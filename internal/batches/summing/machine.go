@@ -11,7 +11,8 @@
 // peer.
 //
 // Peers send their whole Status whenever it changes, and decide by the latest ones alone. A new leader needs nothing
-// from its predecessor. Links must deliver messages in order, or go down.
+// from its predecessor, so the others simply go on without a peer that falls silent (silence.go, waking.go). Links must
+// deliver messages in order, or go down.
 package summing
 
 import (
@@ -65,14 +66,18 @@ func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
 	m.effects = m.effects[:0]
 	m.account(now.Sub(m.now))
 	m.now = now
-	if sent, ok := ev.(Sent); ok {
+	if m.hasOverslept() {
+		m.beginWaking()
+	} else if sent, ok := ev.(Sent); ok { // it changes nothing but one link's window
 		m.handleSent(sent.To)
 		return m.effects
 	}
 	m.dispatch(ev)
+	m.listen()
 	m.advance()
 	for _, l := range m.links {
 		m.flush(l)
+		m.wake = min(m.wake, l.repeatAt(), m.checkAt(l))
 	}
 	return m.effects
 }
@@ -88,6 +93,8 @@ func (m *Machine) dispatch(ev Event) {
 		m.removeLink(e.Peer)
 	case Received:
 		m.receive(e)
+	case Sent:
+		m.handleSent(e.To)
 	case Begin:
 		m.handleBegin(e)
 	case Part:
@@ -105,6 +112,7 @@ func (m *Machine) dispatch(ev Event) {
 
 // advance does all that the statuses and chunks allow.
 func (m *Machine) advance() {
+	m.self.Contact.Waking = m.isWaking()
 	m.self.Obstacle = m.ownObstacle()
 	if why := m.obstacle(); why != "" || !m.view.Training {
 		m.wake = protocol.Never
@@ -112,6 +120,7 @@ func (m *Machine) advance() {
 		return
 	}
 	m.checkDrift()
+	m.yieldFork()
 	m.sendFillers()
 	for {
 		m.wake = protocol.Never
@@ -141,7 +150,7 @@ func (m *Machine) extendLog() bool {
 		m.resign()
 		return false
 	}
-	if leader == nil && !m.isNextLeader() {
+	if m.self.Contact.Waking || leader == nil && !m.isNextLeader() {
 		return false
 	}
 	return m.lead()

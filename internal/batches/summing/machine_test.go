@@ -35,8 +35,9 @@ func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 					func() { n.cut(p, q); n.after(length, func() { n.link(p, q) }) },
 					func() { n.cut(p, q); n.link(p, q) },
 					func() { p.delay = length },
+					func() { n.freeze(p, length) },
 					func() { n.kill(n.peers[max(pair[0], 1)]) },
-				}[n.random.IntN(4)]
+				}[n.random.IntN(5)]
 				n.after(n.upTo(6*protocol.Second), fault)
 			}
 			if n.run(); repeats {

@@ -188,12 +188,22 @@ type Rate struct {
 	Bytes uint64
 }
 
+// Contact lets the two ends of a link notice that one of them has stopped.
+type Contact struct {
+	Within protocol.Duration `json:",omitempty"` // the sender promises its next message within this time; 0: it does not
+	Ping   uint64            `json:",omitempty"` // rises when it needs to know that the receiver's status is current
+	Pong   uint64            `json:",omitempty"` // the receiver's last Ping
+	Pauses uint64            `json:",omitempty"` // the number of times that it has been stopped
+	Waking bool              `json:",omitempty"` // some peer has yet to answer its Ping since the last of those
+}
+
 // Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
 type Status struct {
 	Links    *[]ID         // that are up and in its view
 	Obstacle string        `json:",omitempty"` // why no peer may share batches
 	MinBits  gradient.Bits `json:",omitempty"` // see Config
 	Rates    *[]Rate       `json:",omitempty"`
+	Contact  Contact       `json:",omitzero"` // the only field that differs between its links
 
 	Head Head    // of its log
 	Last *Entry  `json:",omitempty"` // that has led to Head
@@ -226,7 +236,7 @@ func (s Status) valid() bool {
 	hasOffer := s.Offer.valid() || s.Offer == Offer{} && s.Phase == Absent
 	hasShares := s.CallShare >= 0 && s.CallShare <= maxCallShare && s.Overlap >= 0 && s.Overlap <= 1
 	hasCosts := hasShares && s.Sizes.Valid(parts) && s.Usage.valid() &&
-		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid())
+		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid()) && inTime(s.Contact.Within)
 	return hasOffer && hasCosts && s.Phase >= Absent && s.Phase <= Working && isText(s.Obstacle) &&
 		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
 		inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && (s.Phase != Working || s.Doing.within(parts)) &&
@@ -237,9 +247,6 @@ func (s Status) valid() bool {
 func isText(text string) bool {
 	return len(text) <= maxText && !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' })
 }
-
-// follows reports whether the peer would append the sum that follows its head.
-func (s *Status) follows() bool { return s.Phase != Absent && s.Head.Chain != 0 && !s.Full }
 
 // isBackup reports whether the trainer has finished a task in its step, and works on that of a late peer.
 func (s *Status) isBackup() bool { return s.Phase == Working && s.Results != nil }

@@ -32,6 +32,8 @@ type network struct {
 	pipes  map[[2]*testPeer]*pipe // by sender and receiver
 	sized  bool                   // the parts are rows of unequal length
 	early  func(bytes int) int    // how many of a gradient leave half-way through its task
+
+	repetitions int // of a status that has not changed
 }
 
 type action struct {
@@ -39,7 +41,10 @@ type action struct {
 	do func()
 }
 
-type pipe struct{ arrival protocol.Time }
+type pipe struct {
+	arrival protocol.Time
+	status  Status // the last one
+}
 
 type testPeer struct {
 	*Machine
@@ -51,14 +56,19 @@ type testPeer struct {
 	delay   protocol.Duration // of its next task
 	broken  bool              // its gradients are NaN
 	dead    bool
+	frozen  bool
+	held    []func() // what waits for the end of its freeze
 	actions map[Action]int
 	wake    protocol.Time
+
+	evaluation protocol.Duration // after its next step
 
 	call     protocol.Duration // the fixed time of a forward pass
 	retracts bool              // it first sends a wrong gradient
 	rate     float64           // of its uplink, in bytes per second; 0: no limit
 	free     protocol.Time     // when that has sent all
 	sent     int
+	stepped  []protocol.Time // when it took each step
 	bits     []gradient.Bits // of its sums
 }
 
@@ -69,7 +79,7 @@ func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 	for i := range peers {
 		name := protocol.Peer(fmt.Sprint("p", i))
 		n.peers = append(n.peers, &testPeer{
-			Machine: New(Config{Self: name, Forced: true}), name: name, actions: map[Action]int{},
+			Machine: New(Config{Self: name, Forced: true}), name: name, actions: map[Action]int{}, wake: protocol.Never,
 			offer:  Offer{Shape: shapeOf(2 * minChunk), MicroBatches: testParts, Repeats: repeats, Eager: !repeats},
 			counts: make([]float32, testSteps*testParts),
 		})
@@ -127,8 +137,9 @@ func (n *network) upTo(limit protocol.Duration) protocol.Duration {
 	return limit.Times(n.random.Float64())
 }
 
+// run returns when nothing is left to do, or after an hour, because peers that are stuck repeat their statuses.
 func (n *network) run() {
-	for len(n.agenda) > 0 {
+	for len(n.agenda) > 0 && n.now < protocol.Time(3600*protocol.Second) {
 		next := n.agenda[0]
 		n.agenda = n.agenda[1:]
 		n.now = next.at
@@ -163,7 +174,32 @@ func (n *network) kill(p *testPeer) {
 	}
 }
 
-func (n *network) step(p *testPeer, ev Event) {
+// freeze stops a peer's agent and trainer. Its links stay up.
+func (n *network) freeze(p *testPeer, length protocol.Duration) {
+	if p.frozen {
+		return
+	}
+	p.frozen = true
+	n.after(length, func() {
+		held := p.held
+		p.frozen, p.held = false, nil
+		for _, do := range held {
+			do()
+		}
+	})
+}
+
+func (p *testPeer) whenAwake(do func()) {
+	if p.frozen {
+		p.held = append(p.held, do)
+	} else {
+		do()
+	}
+}
+
+func (n *network) step(p *testPeer, ev Event) { p.whenAwake(func() { n.stepNow(p, ev) }) }
+
+func (n *network) stepNow(p *testPeer, ev Event) {
 	if p.dead {
 		return
 	}
@@ -172,14 +208,19 @@ func (n *network) step(p *testPeer, ev Event) {
 		case Send:
 			n.send(p, n.peers[e.To[1]-'0'], e.Message)
 		case Instruction:
-			n.after(0, func() { n.obey(p, e) })
+			n.after(0, func() { p.whenAwake(func() { n.obey(p, e) }) })
 		case Disconnect:
 			n.t.Errorf("%s has closed its link to %s", p.name, e.Peer)
 		}
 	}
-	if at := p.Wake(); at != protocol.Never && at != p.wake {
+	if at := p.Wake(); at < p.wake {
 		p.wake = at
-		n.after(at.Sub(n.now), func() { n.step(p, Wake{}) })
+		n.after(at.Sub(n.now), func() {
+			if p.wake == at {
+				p.wake = protocol.Never
+				n.step(p, Wake{})
+			}
+		})
 	}
 }
 
@@ -192,15 +233,22 @@ func (n *network) send(p, q *testPeer, m Message) {
 	}
 	ends := [2]*testPeer{p, q}
 	if l := n.pipes[ends]; l != nil {
+		if status, ok := m.(Status); ok {
+			if status == l.status {
+				n.repetitions++
+			}
+			l.status = status
+		}
 		l.arrival = max(l.arrival, n.arrival(p, PayloadSize(m)))
-		n.after(l.arrival.Sub(n.now), func() {
+		arrive := func() {
 			if n.pipes[ends] != l {
 				return
 			}
 			if n.step(q, Received{From: p.name, Message: decoded}); IsBulk(m) {
 				n.step(p, Sent{To: q.name})
 			}
-		})
+		}
+		n.after(l.arrival.Sub(n.now), func() { p.whenAwake(arrive) }) // a freeze also stops what it has yet to write
 	}
 }
 
@@ -245,10 +293,12 @@ func (n *network) obey(p *testPeer, i Instruction) {
 	default:
 		return
 	}
+	p.stepped = append(p.stepped, n.now)
 	if p.head = i.Head; i.Give {
 		n.step(p, Give{State: slices.Clone(floats.Bytes(p.counts))})
 	}
-	n.after(n.upTo(partTime/10), func() { n.begin(p, 0) })
+	n.after(p.evaluation+n.upTo(partTime/10), func() { n.begin(p, 0) })
+	p.evaluation = 0
 }
 
 func (p *testPeer) recode(data []byte, from, to gradient.Bits) []byte {

@@ -9,9 +9,10 @@ import (
 
 // round is the work on the sum that follows the head.
 type round struct {
-	opened  protocol.Time
-	attempt attempt
-	agenda  *agenda // nil unless this peer leads
+	opened      protocol.Time
+	interrupted bool // by a pause of this peer
+	attempt     attempt
+	agenda      *agenda // nil unless this peer leads
 }
 
 // attempt is the progress under one choice of terms and members. It may be discarded at any time, because the inboxes

@@ -75,7 +75,7 @@ func (m *Machine) fastestStep() (least protocol.Duration) {
 
 // judge is called by a leader that has the sum of a plan.
 func (m *Machine) judge(p *Plan) {
-	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil }) != nil
+	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
 	m.countAbsence(hasRival, 1)
 	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	if m.config.Forced || whole == 0 || m.self.Last == nil || len(p.Members) == 1 {
