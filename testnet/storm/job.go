@@ -22,6 +22,7 @@ type job struct {
 	steps   []time.Duration // the mean step time, by vertex
 	latency consensus.Duration
 	faults  []jobFault // in the order of their progress
+	timer   *stepTimer // nil unless the steps have a known time
 }
 
 // String describes the job for a trace.

@@ -121,6 +121,9 @@ func (r *jobRun) beginFault(f jobFault) {
 	switch f.kind {
 	case faultPause:
 		r.network.Pause(config.Name)
+		if r.timer != nil {
+			r.timer.freezes = append(r.timer.freezes, r.network.Now())
+		}
 	case faultKill, faultReplace:
 		r.network.Kill(config.Name)
 	case faultPartition:

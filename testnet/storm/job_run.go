@@ -104,6 +104,7 @@ func (r *jobRun) observe(at consensus.Time, self consensus.Peer, ev consensus.Ev
 	switch ev.(type) {
 	case consensus.Trained:
 		r.lastStep = at
+		r.checkStepTime(self, at)
 	case consensus.Received:
 		p.knowsJob = true
 	}

@@ -15,11 +15,12 @@ import (
 // Sums is Campaign for short jobs whose peers must share every batch. Besides the invariants of any job, they have:
 //
 //	inexact  a model is that of one machine up to rounding, so it has each part of each batch exactly once
+//	stalled  a freeze of other peers lengthens a step by at most two steps and 0.5 s, if there is no other fault
 func Sums(ctx context.Context, first, count uint64, report func(Outcome)) error {
-	return campaign(ctx, jobTrial(drawSums).repeated, first, count, report)
+	return campaign(ctx, jobTrial(drawFrozenSums).repeated, first, count, report)
 }
 
-// drawSums is drawJob for Sums.
+// drawSums is drawJob for peers that share every batch.
 func drawSums(root uint64) (*job, error) {
 	d := generator{seed.Stream(root, "sums")}
 	j := &job{
