@@ -17,6 +17,7 @@ def flags(words, more=""):
     "words",
     [
         "sum accumulates workers",
+        "ranks",
         *(
             pytest.param(words, marks=pytest.mark.long)
             for words in (
@@ -27,7 +28,6 @@ def flags(words, more=""):
                 "stream",
                 "cycle sum",
                 "two-optimizers alternates",
-                "ranks",
             )
         ),
     ],
@@ -72,7 +72,6 @@ def test_a_loop_that_has_trained_no_divided_batch_fails(tmp_path):
     assert "trains only full batches" in launch(tmp_path, "loop.py leaves-at-short", flags(""), code=6)
 
 
-@pytest.mark.long
 def test_the_run_survives_its_first_peer_which_cannot_return(tmp_path):
     output = launch(tmp_path, "loop.py dies", flags("", "--set=worker.restarts=1"))
     result = json.loads((tmp_path / "result.json").read_text())
