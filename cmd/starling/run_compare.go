@@ -26,7 +26,7 @@ var compareDir = filepath.Join(launcher.StateDir, "compare")
 
 // compare trains the script on the first host, and then on all.
 func (r *runFlags) compare(ctx context.Context, l launched, listener net.Listener) error {
-	if err := r.checkComparable("--compare"); err != nil {
+	if err := r.checkComparable(l, "--compare"); err != nil {
 		return err
 	}
 	if last, err := l.Load(); err == nil && last.Stage != launcher.Done && !r.fresh {
@@ -73,7 +73,7 @@ func onFirstHost(s launcher.Settings) launcher.Settings {
 	return s
 }
 
-func (r *runFlags) checkComparable(flag string) error {
+func (r *runFlags) checkComparable(l launched, flag string) error {
 	countsGPUs := slices.ContainsFunc(r.settings.Peers, func(p launcher.Peer) bool { return p.PerGPU })
 	switch {
 	case r.detach || r.resume:
@@ -82,6 +82,9 @@ func (r *runFlags) checkComparable(flag string) error {
 		return usage("%s needs to know the peers in advance: give --peers a number", flag)
 	case len(r.settings.Peers) < 2 && !countsGPUs:
 		return usage("%s needs at least two peers: name more in --hosts or --peers", flag)
+	}
+	if err := l.CheckNew(r.settings); err != nil { // or the lone run would come before the refusal
+		return notStarted(err)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 
 // verify trains the first steps of the script on the first host, and then on all.
 func (r *runFlags) verify(ctx context.Context, l launched) (err error) {
-	if err := r.checkComparable("--verify"); err != nil {
+	if err := r.checkComparable(l, "--verify"); err != nil {
 		return err
 	}
 	if r.compares || r.settings.NoAttach {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/exitcode"
@@ -42,6 +43,17 @@ func withInheritedPython(c *node.Config) *node.Config {
 		copied.Worker.Python.Loss = env.Get(host.LossVariable)
 	}
 	return &copied
+}
+
+// checkDeclaredLoss refuses a loop with a declared loss if the peers that c awaits cannot share their batches.
+func checkDeclaredLoss(c *node.Config) error {
+	if c.Worker.Python.Loss == "" {
+		return nil
+	}
+	if why := launcher.NoSharing(c, c.Train.MinPeers); why != "" {
+		return usage("worker.python.loss needs peers that share their batches, but %s", why)
+	}
+	return nil
 }
 
 // preparePython adds the variables for worker.python to worker.env. It writes the package beside the identity key.

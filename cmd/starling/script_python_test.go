@@ -92,3 +92,18 @@ func TestOnlyARunningPeerOfStarlingRunInvites(t *testing.T) {
 		expect(t, exitcode.Usage, step[2], "", invite...)
 	}
 }
+
+func TestADeclaredLossNeedsPeersThatCanShare(t *testing.T) {
+	t.Parallel()
+	for peers, refused := range map[int]bool{0: false, 16: false, 17: true} {
+		c := config.Default()
+		c.Worker.Python.Loss = "mean"
+		c.Train.Goal = "sooner"
+		c.Train.Batches = "shared"
+		c.Train.MinPeers = peers
+		c.Topology.Graph = "auto"
+		if err := checkDeclaredLoss(c); (err != nil) != refused {
+			t.Errorf("%d peers: got %v", peers, err)
+		}
+	}
+}

@@ -132,6 +132,9 @@ func (u *up) run(cmd *cobra.Command) error {
 	if u.script != nil {
 		config.Worker.Kind, config.Worker.Command = "exec", u.script
 	}
+	if err := checkDeclaredLoss(config); err != nil {
+		return err
+	}
 	if err := preparePython(config); err != nil {
 		return err
 	}

@@ -150,6 +150,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"cmd/starling/internal/launcher/...", "internal/build", "internal/disk", "internal/hint", "settings",
 			"internal/environ", "internal/subprocess", "node/checkpoint", "node/config", "internal/notice", "wire",
+			"consensus", "internal/batches/summing",
 		},
 		why: "the launcher is not a member of the run, so it has no node and no mesh",
 	},

@@ -64,9 +64,6 @@ func (r *Run) config(p Peer) string {
 	return "# starling run writes this file at each start.\n" + string(text) + "\n"
 }
 
-// maxFull is the most peers with which a run begins on the full graph. Peers share batches only if all are neighbours.
-const maxFull = 16
-
 // minPeers returns the number of peers that the user's train.min_peers awaits, or 0 if the user has set none.
 func (r *Run) minPeers() (n int) {
 	for _, pair := range r.Set {
@@ -93,16 +90,22 @@ func (r *Run) checkSettings() error {
 		}
 	}
 	for _, p := range r.Peers {
-		sources := settings.Sources{Set: r.Set}
-		if p.Link != "" { // so that an error names the option, and not a file that the user has never seen
-			sources.Overrides = []settings.Override{{Origin: "link of " + p.Name, Path: "network.upload_limit", Value: p.Link}}
-		}
-		p.Link = ""
-		alone := &Run{Name: r.Name, Settings: Settings{Peers: []Peer{p}}}
-		sources.Files = []settings.File{{Name: p.Name, Text: []byte(alone.config(p))}}
-		if _, _, err := config.Load(sources); err != nil {
+		if _, err := r.load(p); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// load returns the configuration of a peer with the user's settings, and without the other peers.
+func (r *Run) load(p Peer) (*config.Config, error) {
+	sources := settings.Sources{Set: r.Set}
+	if p.Link != "" { // so that an error names the option, and not a file that the user has never seen
+		sources.Overrides = []settings.Override{{Origin: "link of " + p.Name, Path: "network.upload_limit", Value: p.Link}}
+	}
+	p.Link = ""
+	alone := &Run{Name: r.Name, Settings: Settings{Peers: []Peer{p}}, Shares: r.Shares, FullGraph: r.FullGraph}
+	sources.Files = []settings.File{{Name: p.Name, Text: []byte(alone.config(p))}}
+	c, _, err := config.Load(sources)
+	return c, err
 }

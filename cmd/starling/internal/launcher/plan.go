@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"hash/crc32"
@@ -30,7 +31,7 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	l.inherit(r, l.next())
 	l.inherit(r, last)
 	if last == nil || intent == Fresh {
-		return r, r.checkSettings()
+		return r, r.checkStart()
 	}
 	missing := slices.DeleteFunc(slices.Clone(last.Peers), func(p Peer) bool { return r.find(p) >= 0 })
 	samePeers := len(last.Peers) == len(r.Peers)+len(missing) &&
@@ -40,10 +41,10 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	switch {
 	case intent == Resume:
 	case last.Stage == Done && (!samePeers || !sameCommand || last.Final == ""):
-		return r, r.checkSettings()
+		return r, r.checkStart()
 	case last.Stage == Done && len(changed) > 0:
 		l.Say("changed", "%s, so a new run begins; --resume would continue run %s", abridge(changed), last.Name)
-		return r, r.checkSettings()
+		return r, r.checkStart()
 	case last.Complete && slices.Equal(last.Set, r.Set):
 		last.Output = settings.Output
 		last.MaxReturn = settings.MaxReturn
@@ -62,19 +63,26 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	if samePeers {
 		r.Peers = append(r.Peers, missing...)
 	}
-	return r, r.checkSettings()
+	if last.checkSharing() != nil { // an earlier release has begun it that way
+		return r, r.checkSettings()
+	}
+	return r, r.checkStart()
 }
+
+// checkStart checks that the peers can train with their settings.
+func (r *Run) checkStart() error { return cmp.Or(r.checkSettings(), r.checkSharing()) }
 
 func (l *Launcher) newRun(settings Settings) *Run {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // it cannot fail
 	settings.Peers = slices.Clone(settings.Peers)
-	return &Run{
+	r := &Run{
 		V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key),
 		Settings: settings, Stage: Connecting, Began: time.Now(),
-		Compress: true, Shares: true, CopiesIgnored: true, FullGraph: len(settings.Peers) <= maxFull,
-		Seed: NewSeed(),
+		Compress: true, Shares: true, CopiesIgnored: true, Seed: NewSeed(),
 	}
+	r.FullGraph = r.needsFullGraph()
+	return r
 }
 
 // NewSeed returns a random value for host.Script.Seed.
