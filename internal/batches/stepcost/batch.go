@@ -7,6 +7,7 @@ package stepcost
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -109,8 +110,9 @@ func (t Trainer) RangeLoad(b Batch, first, count int) Load {
 }
 
 // Calls sorts some rows, and returns those of each call. A call has rows of one micro-batch. If trims is set, it pads
-// them only to the longest, and shorter ones get another call where that saves time. The longest call comes last, so
-// that it hides the most of the exchange.
+// them only to the longest, and shorter ones get another call where that saves time. A call that leaves rows to
+// another has a power of two, because some devices compile a graph for each shape. The longest call comes last, so that
+// it hides the most of the exchange.
 func (t Trainer) Calls(b Batch, rows []int, trims bool) (calls [][]int, l Load) {
 	grain := b.Parts / t.MicroBatches
 	b.sort(rows, grain, trims)
@@ -121,6 +123,9 @@ func (t Trainer) Calls(b Batch, rows []int, trims bool) (calls [][]int, l Load) 
 		width, count := b.size(rows[0], trims), 1
 		for count < end && (!trims || float64((width-b.size(rows[count], trims))*(end-count)) <= callTokens) {
 			count++
+		}
+		if count < end {
+			count = 1 << (bits.Len(uint(count)) - 1)
 		}
 		if width*count >= l.Last {
 			longest = len(calls)

@@ -160,6 +160,21 @@ func TestTheLongestCallComesLast(t *testing.T) {
 	}
 }
 
+func TestACallThatLeavesRowsToAnotherHasAPowerOfTwo(t *testing.T) {
+	trimmed := slices.Concat(slices.Repeat([]int{256}, 6), slices.Repeat([]int{64}, 7))
+	b := Batch{Parts: 13, Sizes: &Sizes{Padded: slices.Repeat([]int{256}, 13), Trimmed: trimmed}, Usual: 13 * 256}
+	for callShare, want := range map[float64][]int{0.01: {2, 4, 7}, 0.5: {13}} {
+		calls, _ := Trainer{MicroBatches: 1, CallShare: callShare}.Calls(b, Rows(nil, 0, 13), true)
+		var counts []int
+		for _, rows := range calls {
+			counts = append(counts, len(rows))
+		}
+		if slices.Sort(counts); !slices.Equal(counts, want) {
+			t.Errorf("with a call share of %v, the calls are %v", callShare, calls)
+		}
+	}
+}
+
 func BenchmarkChoose(b *testing.B) {
 	s := randomStep(1, 8, 32, 16, 0.1)
 	for b.Loop() {
