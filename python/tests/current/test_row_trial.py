@@ -1,9 +1,14 @@
 """A trial decides whether the rows of a Trainer's micro-batches may be divided."""
 
+from types import SimpleNamespace
+
 import pytest
 import torch
 import transformers
 from clocked import always
+from starling._frameworks.huggingface.micro_batch import MicroBatch, trimmed_width
+from starling._frameworks.huggingface.rows import Rows
+from starling._summing.step import Layout
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET
 from test_shared_batches import SGD, assert_same, by_trl, language_model, packed_by_trl, train  # noqa: F401
@@ -78,6 +83,34 @@ def test_rows_whose_gradients_add_up_are_divided(run, name):
     assert splits(shared)
     tokens = [sum(rows * width for rows, width in each.shapes) for each in (shared, alone)]
     assert tokens[0] == tokens[1] if "padding" in name else tokens[0] < tokens[1]
+
+
+@pytest.mark.parametrize(
+    ("rows", "width", "sizes"),
+    [
+        (2, 100, [*range(2, 9), 10, 12, 14, 16, 24, 32, 40, 48, 56, 64, 80, 96, 100]),
+        (4, 256, [8, 16, 24, 32, 48, 64, 96, 128, 192, 256]),
+        (16, 128, [32, 64, 96, 128]),
+        (16, 1000, [64, 128, 192, 256, 384, 512, 768, 1000]),
+    ],
+)
+def test_a_row_gets_the_next_of_a_few_widths(rows, width, sizes):
+    for length in range(2, width + 1):
+        assert trimmed_width(length, width, rows) == min(size for size in sizes if size >= length)
+
+
+def test_rows_are_trained_at_the_widths_that_the_agent_is_told():
+    inputs = collate([torch.ones(length) for length in (3, 64, 65, 130, 200, 256)])
+    trainer = SimpleNamespace(args=SimpleNamespace(torch_compile=False))
+    rows = Rows(trainer, SimpleNamespace(wrap=lambda *_: None), None, [])
+    told = rows.sizes(Layout(1, 6, splits=True, repeats=True), [inputs])["trimmed"]
+    trained = [MicroBatch(inputs, 6).select([row], True)["input_ids"].shape[1] for row in range(6)]
+    assert told == trained == [64, 64, 128, 192, 256, 256]
+
+
+def test_a_trial_counts_as_one_of_padding_only_if_it_drops_some():
+    kept, dropped = (MicroBatch(collate([torch.ones(n) for n in (first, 11, 11, 11)]), 4) for first in (9, 8))
+    assert "unequal lengths" in kept.traits and dropped.traits - kept.traits == {"padding"}
 
 
 def test_trl_logs_the_metrics_of_one_machine(run):

@@ -14,6 +14,8 @@ from ..._loops.sharing import select_rows
 
 IGNORED = -100  # the label of a token without a loss
 MIN_WIDTH = 2  # a language model needs a token to predict
+ALIGNMENT = 8  # tokens; kernels in half precision are quickest for its multiples
+COARSE_STEP = 64  # tokens
 
 
 class Weighting(Enum):
@@ -23,6 +25,25 @@ class Weighting(Enum):
     LABELS = auto()  # a mean over the labels that are not ignored
     SHIFTED_LABELS = auto()  # the same without the first of each row
     SUM = auto()
+
+
+def trimmed_width(length: int, width: int, rows: int) -> int:
+    """Round the length of a row up to one of a few sizes. Its micro-batch has a width and some rows.
+
+    Some devices compile a graph for each shape, and keep it. A call may have any number of its micro-batch's rows, so
+    the sizes are further apart if there are many.
+    """
+    if rows <= 2:
+        step = max(_power_of_two(length) // 8, ALIGNMENT if length > 2 * ALIGNMENT else 1)  # or short rows save nothing
+    else:
+        step = max(_power_of_two(length) // 4, ALIGNMENT)
+    if rows > 4:
+        step = max(step, min(_power_of_two(width) // 4, COARSE_STEP))
+    return min(-(-length // step) * step, width)
+
+
+def _power_of_two(least: int) -> int:
+    return 1 << (least - 1).bit_length()
 
 
 class MicroBatch:
@@ -57,9 +78,15 @@ class MicroBatch:
         ends = (used * torch.arange(1, self.width + 1, device=used.device)).amax(1)
         return [min(max(end, MIN_WIDTH), self.width) for end in ends.tolist()]
 
+    @cached_property
+    def trimmed(self) -> list[int]:
+        """The width at which each row is trained if padding is dropped."""
+        width = self.width
+        return [trimmed_width(length, width, self.size) for length in self.lengths]
+
     def select(self, rows: Sequence[int], trims: bool) -> Any:
-        """Return the inputs of some rows. With trims, they are only as long as the longest."""
-        width = max(self.lengths[row] for row in rows) if trims else self.width
+        """Return the inputs of some rows. With trims, they have the trimmed width of the longest."""
+        width = max(self.trimmed[row] for row in rows) if trims else self.width
         selected = copy(self.inputs)
         for name, field in select_rows(self._fields, list(rows), self.size).items():
             has_tokens = getattr(field, "shape", None) == (len(rows), self.width)
@@ -84,7 +111,7 @@ class MicroBatch:
     def traits(self) -> set[str]:
         """What a trial with this micro-batch would put to the test."""
         holds = {
-            "padding": any(max(self.lengths[row] for row in part) < self.width for part in self.trial_parts),
+            "padding": any(max(self.trimmed[row] for row in part) < self.width for part in self.trial_parts),
             "unequal lengths": len(set(self.lengths)) > 1,
             "unequal targets": len(set(self._targets)) > 1,
             "a row without targets": 0 in self._counts.get(Weighting.SHIFTED_LABELS, ()) or IGNORED in self._targets,

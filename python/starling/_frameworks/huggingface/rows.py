@@ -64,7 +64,7 @@ class Rows:
         padded = [each.width for each in batches for _ in range(each.size)]
         if not padded or layout.parts > MAX_SIZED_ROWS or not all(0 < width <= MAX_TOKENS for width in padded):
             return None
-        trimmed = [length for each in batches for length in each.lengths] if self._outcome.trims else padded
+        trimmed = [width for each in batches for width in each.trimmed] if self._outcome.trims else padded
         absent = [0] * (layout.parts - len(padded))
         return {"padded": padded + absent, "trimmed": trimmed + absent}
 
