@@ -17,7 +17,7 @@ type divisions struct {
 	said   []string // the printed divisions among that many peers
 }
 
-// steadyBlocks is the number of blocks for which a division must last to be reported.
+// steadyBlocks is the number of blocks for which a division must last to be reported, except for a first one of rows.
 const steadyBlocks = 4
 
 // printDivision prints how the peers divide a batch when that has changed.
@@ -32,7 +32,8 @@ func (r *Reporter) printDivision(d protocol.Division, bits gradient.Bits) {
 		s.blocks = 0
 	}
 	s.blocks++
-	if s.blocks != steadyBlocks || s.latest == "" {
+	beginsSharing := s.said == nil && d.Rows && d.Peers > 1 // that line has no portions, which take time to settle
+	if s.blocks != steadyBlocks && !beginsSharing || s.latest == "" {
 		return
 	}
 	if d.Peers != s.peers {

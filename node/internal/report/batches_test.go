@@ -42,3 +42,18 @@ func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
 		t.Errorf("printed %q", said)
 	}
 }
+
+func TestAFirstDivisionOfRowsIsPrintedAtOnce(t *testing.T) {
+	t.Parallel()
+	var said []string
+	r := Reporter{Config: Config{
+		Say: func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) },
+	}}
+	for _, peers := range []int{1, 3, 2, 3, 3, 3, 3} {
+		r.printDivision(protocol.Division{Portion: protocol.Portion{Of: 8}, Rows: true, Peers: peers}, gradient.Exact)
+	}
+	r.printDivision(protocol.Division{Obstacle: "a reason"}, gradient.Exact)
+	if want := []string{"batches    3 peers divide the 8 rows of each batch"}; !slices.Equal(said, want) {
+		t.Errorf("printed %q", said)
+	}
+}
