@@ -33,12 +33,18 @@ type network struct {
 	sized  bool                   // the parts are rows of unequal length
 	early  func(bytes int) int    // how many of a gradient leave half-way through its task
 
+	awaited     *trigger
 	repetitions int // of a status that has not changed
 }
 
 type action struct {
 	at protocol.Time
 	do func()
+}
+
+type trigger struct {
+	holds func() bool
+	do    func()
 }
 
 type pipe struct {
@@ -144,8 +150,15 @@ func (n *network) run() {
 		n.agenda = n.agenda[1:]
 		n.now = next.at
 		next.do()
+		if w := n.awaited; w != nil && w.holds() {
+			n.awaited = nil
+			w.do()
+		}
 	}
 }
+
+// when runs do after the first action after which a condition holds. It replaces any earlier condition.
+func (n *network) when(holds func() bool, do func()) { n.awaited = &trigger{holds, do} }
 
 func (n *network) link(p, q *testPeer) {
 	if !p.dead && !q.dead {
@@ -180,13 +193,15 @@ func (n *network) freeze(p *testPeer, length protocol.Duration) {
 		return
 	}
 	p.frozen = true
-	n.after(length, func() {
-		held := p.held
-		p.frozen, p.held = false, nil
-		for _, do := range held {
-			do()
-		}
-	})
+	n.after(length, p.thaw)
+}
+
+func (p *testPeer) thaw() {
+	held := p.held
+	p.frozen, p.held = false, nil
+	for _, do := range held {
+		do()
+	}
 }
 
 func (p *testPeer) whenAwake(do func()) {

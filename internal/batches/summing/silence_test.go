@@ -33,15 +33,6 @@ func (n *network) withRole(r role) []*testPeer {
 	return filter(n.peers, func(p *testPeer) bool { return slices.Contains(ids, p.self.id) })
 }
 
-// when runs do as soon as a condition holds.
-func (n *network) when(holds func() bool, do func()) {
-	if holds() {
-		do()
-	} else {
-		n.after(partTime/10, func() { n.when(holds, do) })
-	}
-}
-
 // usualStep runs the network, and returns the mean time of a step after the first few.
 func (n *network) usualStep() protocol.Duration {
 	const first = 5
@@ -253,5 +244,25 @@ func TestAPeerThatPromisesNothingIsNeverSilent(t *testing.T) {
 	}
 	if c := m.self.Contact; m.link("b").silent || c.Waking || c.Pauses != 1 {
 		t.Errorf("silent: %t, %+v", m.link("b").silent, c)
+	}
+}
+
+// The leader appends a sum and freezes before it has written that. It wakes when the other peer has appended its own.
+func TestAWokenLeaderGivesUpASumThatNoOtherPeerHas(t *testing.T) {
+	for step := uint64(5); step < 13; step++ { // the hashes favour either sum
+		n := newNetwork(t, step, 2, true)
+		var leader, other *testPeer
+		hasAppended := func(p *testPeer) bool { return p.self.Head.Step == step }
+		n.when(func() bool { return slices.ContainsFunc(n.peers, hasAppended) }, func() {
+			i := slices.IndexFunc(n.peers, hasAppended)
+			leader, other = n.peers[i], n.peers[1-i]
+			leader.frozen = true
+			n.when(func() bool { return hasAppended(other) }, leader.thaw)
+		})
+		n.run()
+		n.requireMissed(0)
+		if other.actions[Load] > 0 || leader.actions[Load] != 1 {
+			t.Errorf("at step %d, the leader has had %v, and the other peer %v", step, leader.actions, other.actions)
+		}
 	}
 }
