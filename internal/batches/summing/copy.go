@@ -36,7 +36,8 @@ func (m *Machine) requestCopy() bool {
 	}
 	keepsUp := func(l *link) bool { return !l.Full && l.Want == Request{} }
 	current := m.peer(m.self.Want.Donor)
-	if current != nil && len(m.copy.received) > 0 || canGive(current) && keepsUp(current) {
+	isSending := current != nil && !current.silent && len(m.copy.received) > 0
+	if isSending || canGive(current) && keepsUp(current) {
 		return true
 	}
 	var donor *link

@@ -47,10 +47,14 @@ func (m *Machine) lead() bool {
 }
 
 // members returns the peers that are at the head or about to reach it, as far as all have links to each other. The
-// leader comes first.
+// leader comes first. No peer joins once all terms are submitted, because the owners would send their slices again.
 func (m *Machine) members() []*link {
 	members, last := []*link{m.self}, m.self.Last
+	isClosed := m.self.Plan != nil && m.round.agenda.finished
 	for _, l := range m.group {
+		if isClosed && !slices.Contains(m.self.Plan.Members, l.id) {
+			continue
+		}
 		isCurrent := l.Head == m.self.Head || last != nil && l.Head == last.Parent
 		isCutOff := func(other *link) bool { return !l.reaches(other) }
 		if l != m.self && l.follows() && isCurrent && !slices.ContainsFunc(members, isCutOff) {

@@ -80,20 +80,15 @@ func (m *Machine) removeLink(name protocol.Peer) {
 	if l == nil {
 		return
 	}
-	m.links = filter(m.links, func(other *link) bool { return other != l })
-	m.doWithout(l)
-	m.listLinks()
-}
-
-// doWithout stops waiting for the chunks and the state that a peer was to send.
-func (m *Machine) doWithout(l *link) {
 	if l.id == m.self.Want.Donor {
 		m.cancelCopy()
 	}
+	m.links = filter(m.links, func(other *link) bool { return other != l })
 	m.log.gapUntil = m.self.Head.Step + 2
 	for _, other := range m.links { // their answers may have relied on chunks in its inbox
 		other.asked = Head{}
 	}
+	m.listLinks()
 }
 
 func (m *Machine) disconnect(l *link) {

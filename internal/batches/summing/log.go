@@ -131,7 +131,7 @@ func (m *Machine) source() (best *link) {
 }
 
 // catchUp appends the next sum of another peer's log, and reports whether the machine's state has changed. A member of
-// that sum is sent its chunks by their owners, and any other peer asks for them.
+// that sum is sent its chunks by their owners, unless one is silent. Any other peer asks for them.
 func (m *Machine) catchUp(source *link) bool {
 	head := m.self.Head
 	entry := source.entryAfter(head)
@@ -148,12 +148,30 @@ func (m *Machine) catchUp(source *link) bool {
 			return true
 		}
 	}
-	isSent := isMember && head.Step >= m.log.gapUntil
+	isSilentOwner := func(l *link) bool { return l.silent && slices.Contains(entry.Plan.owners(), l.id) }
+	isSent := isMember && head.Step >= m.log.gapUntil && m.find(isSilentOwner) == nil
 	if !isSent && source.asked != head {
 		source.asked = head
-		m.emit(Send{To: source.name, Message: Ask{Parent: head}})
+		m.emit(Send{To: source.name, Message: Ask{Parent: head, Only: m.lacking(entry)}})
 	}
 	return false
+}
+
+// lacking returns Ask.Only. A sum that all members ask for would otherwise occupy the source's link for several steps.
+func (m *Machine) lacking(e *Entry) (indexes []int) {
+	if e == nil {
+		return nil
+	}
+	count, vector := m.chunks().count, e.Plan.vector(e.Parent)
+	for i := range count {
+		if m.holder(Key{Step: e.Parent.Step, Vector: vector, Index: i}, e.Plan.Bits) == nil {
+			indexes = append(indexes, i)
+		}
+	}
+	if len(indexes) == count || len(indexes) > maxAsked {
+		return nil
+	}
+	return indexes
 }
 
 // serve answers a peer that lags.
@@ -164,6 +182,9 @@ func (m *Machine) serve(l *link, ask Ask) {
 	}
 	m.emit(Send{To: l.name, Message: Answer{Parent: ask.Parent, Entry: r.Entry}})
 	for i, data := range r.sum {
+		if _, isAsked := slices.BinarySearch(ask.Only, i); !isAsked && len(ask.Only) > 0 {
+			continue
+		}
 		key := Key{Step: r.Parent.Step, Vector: r.Plan.vector(r.Parent), Index: i}
 		l.queue = append(l.queue, Chunk{Key: key, Values: gradient.Vector{Bits: r.Plan.Bits, Data: data}})
 	}

@@ -139,7 +139,7 @@ func FuzzMessages(f *testing.F) {
 	plan.Order = []int{1, 0}
 	ahead.Head, ahead.Last = entry.head(), entry
 	for _, messages := range [][]Message{
-		{idle, Chunk{Key{Vector: plan.term(terms[1], head)}, values, true}, Filler{Data: []byte{1}}, Ask{head}},
+		{idle, Chunk{Key{Vector: plan.term(terms[1], head)}, values, true}, Filler{Data: []byte{1}}, Ask{head, []int{0}}},
 		{leads, Chunk{Key{Vector: plan.vector(head)}, values, false}, ahead},
 		{ahead, Answer{Parent: head}, Copy{Serial: 1, Head: ahead.Head, Last: true, Data: []byte{1}}},
 	} {

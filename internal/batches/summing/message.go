@@ -18,7 +18,8 @@ const (
 	MaxPeers   = 64      // that share a batch
 	MaxSize    = 1 << 31 // values in a gradient
 	maxTasks   = 1024
-	maxProbe   = 128 // numbers in each list of a Probe
+	maxAsked   = 4096 // indexes in an Ask
+	maxProbe   = 128  // numbers in each list of a Probe
 	maxText    = 400
 	maxTime    = 1e6 * protocol.Second
 	maxChunk   = 1 << 16 // values
@@ -310,9 +311,12 @@ type Filler struct {
 func (f Filler) valid() bool { return len(f.Data) > 0 }
 
 // Ask requests the sum that follows a head.
-type Ask struct{ Parent Head }
+type Ask struct {
+	Parent Head
+	Only   []int `json:",omitempty"` // the indexes of the chunks that the sender lacks, in rising order; empty: all
+}
 
-func (Ask) valid() bool { return true }
+func (a Ask) valid() bool { return len(a.Only) <= maxAsked && slices.IsSorted(a.Only) }
 
 // Answer precedes the chunks of that sum. It has no Entry if the sender's log lacks it.
 type Answer struct {

@@ -165,12 +165,17 @@ func (m *Machine) add(p *Plan, index int) (_ gradient.Vector, isComplete bool) {
 	return m.adder.Add(m.chunks().shape(index), terms, p.Bits), true
 }
 
+// holder returns a peer whose inbox has a chunk of a sum, or nil.
+func (m *Machine) holder(key Key, bits gradient.Bits) *link {
+	return m.find(func(l *link) bool { return l.inbox[key].Bits == bits })
+}
+
 // collect returns the sum of a plan and its checksum once all its chunks have arrived, and otherwise nil.
 func (m *Machine) collect(p *Plan) (sum [][]byte, checksum uint32) {
 	a := m.attemptOf(p)
 	for len(a.sum) < m.chunks().count {
 		key := Key{Step: m.self.Head.Step, Vector: a.vector, Index: len(a.sum)}
-		from := m.find(func(l *link) bool { return l.inbox[key].Bits == p.Bits })
+		from := m.holder(key, p.Bits)
 		if from == nil {
 			return nil, 0
 		}

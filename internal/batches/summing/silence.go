@@ -177,7 +177,6 @@ func (m *Machine) listen() {
 		default:
 			l.silent = true
 			l.pings++
-			m.doWithout(l)
 		}
 	}
 }
