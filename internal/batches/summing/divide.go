@@ -45,8 +45,10 @@ func (m *Machine) nextBatch(members []*link) (_ stepcost.Batch, known bool) {
 
 // divide makes the first division of a round, and chooses its code.
 func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
-	first := int(m.self.Head.Step % uint64(len(takers))) // so that each script sees every index of a micro-batch
-	takers = slices.Concat(takers[first:], takers[:first])
+	if m.self.Offer.MicroBatches > 1 { // or else a peer keeps its rows, which its loader's workers collate ahead
+		first := int(m.self.Head.Step % uint64(len(takers))) // so that each script sees every index of a micro-batch
+		takers = slices.Concat(takers[first:], takers[:first])
+	}
 	step := stepcost.Step{Batch: b, Layout: m.nextLayout(members), Gradient: m.self.Offer.Shape, MinBits: m.minBits()}
 	trainers, isTimed := m.trainersOf(takers)
 	for i, l := range takers {
