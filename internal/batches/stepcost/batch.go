@@ -65,6 +65,8 @@ type Trainer struct {
 	CallShare float64
 	// Overlap is the share of its last call during which it sends its gradient, at an even pace.
 	Overlap float64
+	// Had is the number of its parts in the last step, if it pays to keep them.
+	Had int
 }
 
 const (

@@ -51,6 +51,9 @@ func divide(b Batch, unit int, trainers []Trainer) Division {
 		d.Portions = append(d.Portions, trainers[i].portion(b, trainers[i].RangeLoad(b, p.First*unit, p.Count*unit)))
 	}
 	if b.Sizes == nil {
+		if last, ok := lastDivision(b, unit, trainers); ok && last.Compute() <= d.Compute().Times(keepMargin) {
+			return last
+		}
 		return d
 	}
 	s := newSearch(b, d, trainers)
@@ -62,6 +65,23 @@ func divide(b Batch, unit int, trainers []Trainer) Division {
 		d.Portions[i] = s.portion(i, rows)
 	}
 	return d
+}
+
+// keepMargin is the factor by which a new division must shorten a step. A loader's workers have collated the next
+// batches for the last one, and the noise in the times would otherwise move a row in most steps.
+const keepMargin = 1.05
+
+// lastDivision returns the division of the last step at the present speeds, if that has covered the batch.
+func lastDivision(b Batch, unit int, trainers []Trainer) (_ Division, ok bool) {
+	d, first := Division{Unit: unit}, 0
+	for _, t := range trainers {
+		if t.Had%unit != 0 {
+			return d, false
+		}
+		d.Portions = append(d.Portions, t.portion(b, t.RangeLoad(b, first, t.Had)))
+		first += t.Had
+	}
+	return d, first == b.Parts
 }
 
 // linearCost returns the cost of a portion that is not empty. Its first row already costs a call, which at a slow

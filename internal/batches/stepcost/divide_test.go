@@ -71,6 +71,26 @@ func TestASlowTrainerGetsRowsOnlyIfItsCallEndsInTime(t *testing.T) {
 	}
 }
 
+func TestTrainersKeepTheirRowsUnlessOthersAreClearlyQuicker(t *testing.T) {
+	for _, c := range []struct {
+		slowdown  float64 // of the first trainer
+		had, want [2]int
+	}{
+		{1.06, [2]int{50, 50}, [2]int{50, 50}},
+		{1.5, [2]int{50, 50}, [2]int{40, 60}},
+		{1, [2]int{49, 51}, [2]int{49, 51}},
+		{1, [2]int{49, 49}, [2]int{50, 50}}, // a third has left
+		{1, [2]int{100, 0}, [2]int{50, 50}},
+	} {
+		trainers := slices.Repeat([]Trainer{{Cost: protocol.Cost{Work: protocol.Second}, MicroBatches: 1}}, 2)
+		trainers[0].Work = trainers[0].Work.Times(c.slowdown)
+		trainers[0].Had, trainers[1].Had = c.had[0], c.had[1]
+		if p := divide(Batch{Parts: 100}, 1, trainers).Portions; [2]int{p[0].Count, p[1].Count} != c.want {
+			t.Errorf("%+v: got %+v", c, p)
+		}
+	}
+}
+
 func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 	for seed := range uint64(60) {
 		rows := 1 + int(seed%7)
