@@ -52,6 +52,9 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	step := stepcost.Step{Batch: b, Layout: m.nextLayout(members), Gradient: m.self.Offer.Shape, MinBits: m.minBits()}
 	trainers, isTimed := m.trainersOf(takers)
 	for i, l := range takers {
+		if m.self.Last != nil && m.self.Offer.MicroBatches == 1 {
+			trainers[i].Had = m.self.Last.Plan.partsOf(l.id)
+		}
 		up, down := m.ratesOf(l)
 		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down})
 	}
