@@ -83,6 +83,10 @@ class Steps:
         parts = self._piece.parts
         return portion_of(size, range(parts[0], parts[-1] + 1) if parts else range(0), self._piece.of, self._least)
 
+    def discard_time(self) -> None:
+        """Keep the time of the current step from the agent, because it does not show this peer's speed."""
+        self._is_timed = False
+
     def before_backward(self, portion: Portion, roots: Any, is_loss: bool) -> None:
         """Weigh the gradients of a backward pass from one tensor or several. is_loss says that it is the script's loss.
 
