@@ -1,6 +1,8 @@
 """One peer of an unedited loop under starling run --loss, beside a fake agent."""
 
+import itertools
 import json
+import os
 import pathlib
 import runpy
 import sys
@@ -15,6 +17,7 @@ from starling._declared.loop import Loop, scaler_class
 from starling._declared.models import Calls
 from starling._declared.passes import Pass, portion_of, whole
 from starling._hooks import fetching, gradients
+from starling._summing.step import SharedStep
 from torch import nn
 from torch.utils.data import DataLoader, dataloader
 
@@ -176,6 +179,77 @@ def test_an_evaluation_with_backward_passes_sees_all_rows(install, tmp_path, mon
                 if loader is training:
                     optimizer.step()
     assert sizes == [4, 2, 2, 4, 4, 4, 2, 2, 2, 4, 4, 4]
+
+
+def numbered(rows):
+    return torch.tensor(rows), os.getpid()
+
+
+def pass_over(loader, optimizer=None, model=None):
+    """Return the rows of each batch, and the numbers of the batches that this process has collated."""
+    seen, own = [], []
+    for number, (rows, process) in enumerate(loader):
+        seen.append(rows.tolist())
+        own += [number] * (process == os.getpid())
+        if optimizer:
+            model(rows[:, None].float()).mean().backward()
+            optimizer.step()
+    return seen, own
+
+
+def ranges(starts, first, stop):
+    return [list(range(start + first, start + stop)) for start in starts]
+
+
+@pytest.mark.parametrize("persistent", [False, True])
+def test_workers_collate_the_rows_that_the_peer_had_last(install, tmp_path, monkeypatch, persistent):
+    install()
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    loader = DataLoader(range(46), 4, num_workers=1, collate_fn=numbered, persistent_workers=persistent)
+    with clocked(tmp_path, monkeypatch, tasks=lambda step: [(0, 2) if step < 15 else (2, 2)]):
+        first = pass_over(loader, optimizer, model)
+        model.eval()
+        evaluation = pass_over(loader)
+        model.train()
+        second = pass_over(loader, optimizer, model)
+    assert first == ([[0, 1, 2, 3], *ranges(range(4, 44, 4), 0, 2), [44]], [1, 2, 3])
+    assert evaluation == ([*ranges(range(0, 44, 4), 0, 4), [44, 45]], [])
+    changed = ranges(range(4, 16, 4), 0, 2) + ranges(range(16, 44, 4), 2, 4)
+    assert second == ([[0, 1, 2, 3], *changed, [45]], [0, 4, 5, 6])
+
+
+def test_a_step_that_collates_again_is_not_timed(install, tmp_path, monkeypatch):
+    install()
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    timed = []
+    deviate = SharedStep.deviate
+    monkeypatch.setattr(SharedStep, "deviate", lambda *args: timed.append(args[2]) or deviate(*args))
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))):
+        pass_over(DataLoader(range(24), 4, num_workers=1, collate_fn=numbered), optimizer, model)
+    assert timed == [False, False, False, True, True]
+
+
+def test_an_evaluation_of_the_training_loader_gets_the_rows_that_workers_left_out(install, tmp_path, monkeypatch):
+    install()
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    loader = DataLoader(range(32), 4, num_workers=1, collate_fn=numbered)
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))):
+        pass_over(loader, optimizer, model)
+        seen, own = pass_over(loader)
+    assert sorted(row for rows in seen for row in rows) == list(range(32)) and own == [1, 2]
+
+
+def test_a_loader_that_is_trained_late_first_has_whole_batches(install, tmp_path, monkeypatch):
+    install()
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    with clocked(tmp_path, monkeypatch, tasks=always((0, 2))):
+        loader = DataLoader(range(52), 4, num_workers=1, collate_fn=numbered)
+        seen, _ = pass_over(itertools.islice(loader, 6, None), optimizer, model)
+    assert [len(rows) for rows in seen] == [4, 4, 4, 2, 2, 2, 2]
 
 
 def test_kept_batches_cannot_lack_rows_for_long(install, tmp_path, monkeypatch):

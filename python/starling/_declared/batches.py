@@ -16,12 +16,12 @@ from typing import Any
 import torch
 
 from .._auto.command import refuse
-from .._hooks.fetching import Draw
+from .._hooks.fetching import Draw, Guess
 from .._session import verification
 from .._session.generators import global_states
 from . import refusals
 from .order import Order
-from .passes import Pass, Portion, Start, whole
+from .passes import MAX_AHEAD, UNCUT, Pass, Portion, Start, whole
 from .skips import Skips
 from .steps import Steps
 
@@ -40,6 +40,8 @@ class Batches:
         self._ahead: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()  # by loader for training
         self._evaluated: weakref.WeakSet[Any] = weakref.WeakSet()  # those of them that it also reads without training
         self._asked: list[Pass] = []  # for a batch, since the last backward pass
+        self._steps: Steps | None = None  # at the last batch that may have been for training
+        self._cut = UNCUT  # of the last batch for training
 
     @property
     def has_trained(self) -> bool:
@@ -52,17 +54,22 @@ class Batches:
         this.thread = threading.get_ident()
         joined = self._prepare() if may_train and self._thread in (None, this.thread) else None
         steps = joined if joined and self._is_expected_to_train(this, joined) else None
-        if may_train and this not in self._asked:
-            self._asked.append(this)
+        if may_train:
+            self._steps = joined
+            if this not in self._asked:
+                self._asked.append(this)
         try:
             drawn = draw(self.order.is_repeatable and not verification.compares())
         except StopIteration:
             return self._end(this, steps)
         portion = whole(drawn.size)
-        if steps and drawn.size:
+        if steps and drawn.size and drawn.has_samples:
             self.order.note(drawn)
             own = steps.portion(drawn.size)
+            self._cut = own.cut
             portion = own if self.skips.admits(own) else portion
+            if drawn.collated and portion.rows not in drawn.collated:  # a slow step would change the portions again
+                steps.discard_time()
         elif may_train and not joined and not this.portions:
             this.start = Start(this.loader, global_states(), drawn.size, drawn.indexes or [])
         this.portions.append(portion)
@@ -71,7 +78,22 @@ class Batches:
             return drawn.collate([*this.take_withheld(), *drawn.read(portion.rows)])
         if not this.trains and portion.is_divided:
             this.withheld.append(partial(drawn.read, [row for row in range(drawn.size) if row not in portion.rows]))
-        return drawn.collate(drawn.read(portion.rows))
+        return drawn.batch(portion.rows)
+
+    def guess(self, this: Pass) -> Guess | None:
+        """Return what a worker should collate of a later batch. A wrong guess costs only time.
+
+        None keeps that batch whole, so all peers must agree on it: it may depend only on what their scripts have done.
+        """
+        is_evaluation = not this.trains and len(this.portions) > self._ahead.get(this.loader, MAX_AHEAD)
+        if is_evaluation and this.loader not in self._ahead:
+            return None
+        if verification.compares():  # it looks for random numbers in this process
+            return _collate_nothing
+        if self._steps is None or is_evaluation:
+            return UNCUT.collate
+        trains = this.trains or torch.is_grad_enabled() and self._steps.is_in_training_mode()
+        return (self._cut if trains else UNCUT).collate
 
     def differentiate(self) -> Portion:
         """Return the portion to which a backward pass belongs."""
@@ -122,6 +144,10 @@ class Batches:
         raise StopIteration
 
 
+def _collate_nothing(*_: Any) -> dict[range, Any]:
+    return {}
+
+
 class Reader:
     """Passes the calls of one iterator on."""
 
@@ -138,6 +164,9 @@ class Reader:
 
     def drawing(self) -> AbstractContextManager[None]:
         return self._batches.order.drawing()
+
+    def guess(self) -> Guess | None:
+        return self._batches.guess(self._pass)
 
     def next(self, draw: Callable[[bool], Draw]) -> Any:
         return self._batches.next(self._pass, draw)

@@ -6,6 +6,10 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+import torch
+
+from .._session.generators import global_states, seed_host, set_global_states
+
 MAX_AHEAD = 3  # batches that a wrapper may read before the one that it yields; more are skipped ones
 CACHED = 1024  # portions; a pass keeps that of each batch, and may never end
 
@@ -19,6 +23,30 @@ class Start(NamedTuple):
     indexes: list[Any]
 
 
+class Cut(NamedTuple):
+    """Some of the parts of a step, as a rule for a batch of any size. The fields are the arguments of portion_of."""
+
+    parts: range
+    of: int
+    least: int
+
+    def collate(self, collate: Callable[[Any], Any], samples: list[Any], number: int) -> dict[range, Any]:
+        """Collate these rows of a worker's batch.
+
+        collate_fn gets random numbers of its own. The workers of all peers have the same seeds, and must draw the same
+        samples whichever rows they collate.
+        """
+        rows, states = portion_of(len(samples), *self).rows, global_states()
+        seed_host(f"{torch.initial_seed()} {number} {rows}")
+        try:
+            return {rows: collate(samples[rows.start : rows.stop])}
+        finally:
+            set_global_states(states)
+
+
+UNCUT = Cut(range(1), 1, 1)
+
+
 class Portion(NamedTuple):
     """This peer's part of a batch."""
 
@@ -26,6 +54,7 @@ class Portion(NamedTuple):
     of: int
     share: float  # of the batch that the rows stand for; less than theirs if some only fill the portion up
     is_common: bool = False  # all peers have all rows
+    cut: Cut = UNCUT  # that has led to it
 
     @property
     def size(self) -> float:
@@ -53,7 +82,7 @@ def portion_of(size: int, parts: range, of: int, least: int) -> Portion:
     start, stop = (part * size // of for part in (parts.start, parts.stop))
     count = min(max(stop - start, least), size)
     first = min(start, size - count)
-    return Portion(range(first, first + count), size, (stop - start) / size)
+    return Portion(range(first, first + count), size, (stop - start) / size, cut=Cut(parts, of, least))
 
 
 class Pass:

@@ -1,6 +1,8 @@
 """Takes the samples of a DataLoader's batches before they are collated. PyTorch has no hook for that.
 
 It patches the loader's iterator, because libraries subclass the loader and keep their iterators between epochs.
+
+A worker collates the rows that its Reader expects to want, and sends all samples with them in case it wants others.
 """
 
 from __future__ import annotations
@@ -9,10 +11,10 @@ import io
 import pickle
 import weakref
 from collections import deque
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, NamedTuple, Protocol
+from typing import Any, ClassVar, NamedTuple, Protocol
 
 import torch
 from torch.utils.data import IterableDataset
@@ -25,6 +27,12 @@ dataloader: Any = torch.utils.data.dataloader
 FETCH = Hook("take the samples of a DataLoader", "the script stops; use a tested version of PyTorch, or starling.wrap")
 METHODS = ("__init__", "_reset", "_next_index", "__next__")
 TAP = "_starling_tap"  # the attribute of an iterator
+SMALL_BYTES = 1 << 16  # of samples that pass through a pipe sooner than through shared memory
+
+Collate = Callable[[Any], Any]
+# Runs in a worker with the loader's collate_fn, the samples of a batch, and the number of the worker's earlier batches.
+# It returns collated batches by their rows.
+Guess = Callable[[Collate, list[Any], int], dict[range, Any]]
 
 
 def is_worker() -> bool:
@@ -38,7 +46,13 @@ class Draw(NamedTuple):
     size: int  # 0 if it has no separate samples
     indexes: Any  # of those; None for an iterable data set
     read: Callable[[Sequence[int]], Any]  # returns the samples in some rows
-    collate: Callable[[Any], Any]  # returns what the loader would yield for those
+    collate: Collate  # returns what the loader would yield for those
+    collated: Mapping[range, Any] = {}  # what a worker has prepared, by rows
+    has_samples: bool = True  # or else only the whole batch is available
+
+    def batch(self, rows: range) -> Any:
+        """Return what the loader would yield for some rows."""
+        return self.collated[rows] if rows in self.collated else self.collate(self.read(rows))
 
 
 class Reader(Protocol):
@@ -53,6 +67,9 @@ class Reader(Protocol):
     def drawing(self) -> AbstractContextManager[None]:
         """Surround code that may draw the order of the samples."""
 
+    def guess(self) -> Guess | None:
+        """Return the work for a batch that a worker is about to read. With None, it sends only the whole batch."""
+
     def next(self, draw: Callable[[bool], Draw]) -> Any:
         """Return the next batch. draw raises StopIteration at the end, and with True may leave the samples unread."""
 
@@ -64,26 +81,85 @@ class Samples:
         self._samples = samples
         self._ends: list[int] = []  # of the samples in their bytes, if they are packed
         self.size = len(samples) if isinstance(samples, list) else 0
-        if self.size and is_worker():
-            self._pack()
+        self.collated: dict[range, Any] = {}
 
-    def _pack(self) -> None:
-        """Put all samples into one tensor. Each tensor from a worker would hold a file descriptor."""
+    @property
+    def are_present(self) -> bool:
+        """Whether the samples have not been dropped."""
+        return self._samples is not None
+
+    def drop(self) -> None:
+        """Keep only the number of samples."""
+        self._samples = None
+
+    def pack(self) -> None:
+        """Copy all samples into one buffer. Each tensor from a worker would hold a file descriptor."""
         file = io.BytesIO()
         for sample in self._samples:
-            _Pickler(file, protocol=4).dump(sample)
+            _Pickler(file, protocol=5).dump(sample)
             self._ends.append(file.tell())
-        self._samples = torch.frombuffer(file.getbuffer(), dtype=torch.uint8)
+        if file.tell() <= SMALL_BYTES:
+            self._samples = file.getvalue()
+        else:
+            self._samples = torch.frombuffer(file.getbuffer(), dtype=torch.uint8)
 
     def _get(self, row: int) -> Any:
         if not self._ends:
             return self._samples[row]
-        start = self._ends[row - 1] if row else 0
-        return pickle.loads(self._samples[start : self._ends[row]].numpy().data)  # of this script's own worker
+        data = self._samples[self._ends[row - 1] if row else 0 : self._ends[row]]
+        return pickle.loads(data if isinstance(data, bytes) else data.numpy().data)  # of this script's own worker
 
     def select(self, rows: Sequence[int]) -> Any:
         """Return the argument of collate_fn."""
         return [self._get(row) for row in rows] if self.size else self._samples
+
+    def pin_memory(self) -> Samples:
+        """Pin what has been collated. The loader's thread calls this."""
+        self.collated = {rows: _pin(batch) for rows, batch in self.collated.items()}
+        return self
+
+
+def _pin(batch: Any) -> Any:
+    return dataloader._utils.pin_memory.pin_memory(batch)
+
+
+class _Task:
+    """The indexes of a batch on their way to a worker, with a Guess. The worker unpickles only the indexes."""
+
+    def __init__(self, indexes: Any, guess: Guess | None) -> None:
+        self._arguments = indexes, guess
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _receive, self._arguments
+
+
+def _receive(indexes: Any, guess: Guess | None) -> Any:
+    _InWorker.guess = guess
+    return indexes
+
+
+class _InWorker:
+    """The collate_fn of a worker."""
+
+    guess: ClassVar[Guess | None] = None  # of the latest task; a worker finishes each before it receives the next
+
+    def __init__(self, collate: Collate) -> None:
+        self._collate = collate
+        self._count = 0
+
+    def __call__(self, samples: Any) -> Any:
+        result, guess = Samples(samples), _InWorker.guess
+        if not result.size:
+            return self._collate(samples)
+        if guess is None:
+            result.drop()
+            result.collated = {range(result.size): self._collate(samples)}
+            return result
+        result.pack()  # before collate_fn can change them
+        with suppress(Exception):  # it is raised again if the script does get those rows
+            result.collated = guess(self._collate, samples, self._count)
+        self._count += 1
+        return result
 
 
 class _Pickler(pickle.Pickler):
@@ -114,8 +190,9 @@ class _Tap:
         self._has_indexes = not isinstance(iterator._dataset, IterableDataset)
         self._may_wait = self._batches and self._has_indexes and not iterator._num_workers
         self._pins = bool(iterator._pin_memory)
+        self._has_tasks = self._batches and iterator._num_workers > 0
         if self._batches:
-            iterator._collate_fn = Samples
+            iterator._collate_fn = _InWorker(self._collate) if self._has_tasks else Samples
 
     def draw(self, iterator: Any, original: Callable[[Any], Any], lazily: bool) -> Draw:
         if lazily and self._may_wait:
@@ -127,15 +204,17 @@ class _Tap:
         indexes = self.indexes.popleft() if self.indexes and self._has_indexes else None
         if not isinstance(item, Samples):
             return Draw(0, indexes, lambda _: item, lambda same: same)
-        return Draw(item.size, indexes, item.select, self._finish)
+        return Draw(item.size, indexes, item.select, self._finish, item.collated, item.are_present)
 
-    def record(self, indexes: Any) -> None:
+    def record(self, indexes: Any) -> Any:
+        """Note the indexes of a batch, and return what the iterator should use for them."""
         if self._has_indexes:
             self.indexes.append(list(indexes) if self._batches else [indexes])  # a sampler may refill one list
+        return _Task(indexes, self.reader.guess()) if self._has_tasks else indexes
 
     def _finish(self, samples: Any) -> Any:
         batch = self._collate(samples)
-        return dataloader._utils.pin_memory.pin_memory(batch) if self._pins else batch
+        return _pin(batch) if self._pins else batch
 
 
 def _read(fetcher: Any, indexes: list[Any], rows: Sequence[int]) -> Any:
@@ -168,8 +247,7 @@ def intercept(reader_of: Callable[[Any], Reader | None]) -> bool:
             return original(iterator)
         with tap.reader.drawing():
             indexes = original(iterator)
-        tap.record(indexes)
-        return indexes
+        return tap.record(indexes)
 
     def next_batch(original: Callable[[Any], Any], iterator: Any) -> Any:
         if (tap := getattr(iterator, TAP, None)) is None:
