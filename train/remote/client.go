@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/starling-ml/starling/internal/shm"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
@@ -35,7 +36,7 @@ type Client struct {
 	in       *bufio.Reader
 	mode     string
 	layout   tensor.Layout
-	memory   *memory
+	memory   *shm.Memory
 	stopped  bool
 	finished bool   // the last turn is over
 	own      []byte // the parameters, unless they are in shared memory
@@ -98,7 +99,7 @@ func (c *Client) allocate() error {
 		return nil
 	}
 	var err error
-	if c.memory, err = mapPath(w.Path, w.Bytes); err != nil {
+	if c.memory, err = shm.Map(w.Path, w.Bytes); err != nil {
 		return fmt.Errorf("map the parameters: %w; attach with parameters sent", err)
 	}
 	return nil
@@ -109,7 +110,7 @@ func (c *Client) Tensor(i int) []byte {
 	if c.own != nil {
 		return c.layout.Of(i, c.own)
 	}
-	return c.layout.Of(i, c.memory.buffer)
+	return c.layout.Of(i, c.memory.Buffer)
 }
 
 // Turn reports a number of steps and the loss of the last one, and returns the agent's answer. The first turn has 0
@@ -173,7 +174,7 @@ func (c *Client) transfer(m Message) error {
 		answer.Kind = "given"
 	}
 	if c.memory != nil {
-		slot = c.memory.buffer
+		slot = c.memory.Buffer
 	} else if m.Kind == "read" {
 		slot = make([]byte, max(0, min(m.Bytes, c.Welcome.Bytes)))
 		answer.Blob = slot
@@ -202,7 +203,7 @@ func (c *Client) exportParams() []byte {
 	case Sent:
 		return c.own
 	case Copied:
-		copy(c.memory.buffer, c.own)
+		copy(c.memory.Buffer, c.own)
 	}
 	return nil
 }
@@ -220,7 +221,7 @@ func (c *Client) applyAnswer(m Message) Answer {
 		case Sent:
 			copy(c.own, m.Blob)
 		case Copied:
-			copy(c.own, c.memory.buffer)
+			copy(c.own, c.memory.Buffer)
 		}
 	}
 	return Answer(m.Kind)
@@ -268,7 +269,7 @@ func (c *Client) Drop() error { return c.conn.Close() }
 func (c *Client) Close() error {
 	err := c.conn.Close()
 	if c.memory != nil {
-		err = errors.Join(err, c.memory.release())
+		err = errors.Join(err, c.memory.Release())
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/shm"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
@@ -158,7 +159,7 @@ func playAgent(t *testing.T, listener net.Listener, all []line) error {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	var layout tensor.Layout
-	var shared *memory
+	var shared *shm.Memory
 	for _, l := range all {
 		if l.From == "trainer" {
 			m, err := Read(in, maxState)
@@ -175,13 +176,13 @@ func playAgent(t *testing.T, listener net.Listener, all []line) error {
 		}
 		m := l.message(t)
 		if l.Body["path"] != nil {
-			if shared, err = newMemory(t.TempDir(), m.Bytes, nil); err != nil {
+			if shared, err = shm.New(t.TempDir(), m.Bytes, nil); err != nil {
 				return err
 			}
-			m.Path = shared.path
+			m.Path = shared.Path
 		}
 		if m.Kind != "go" && l.Values != nil && shared != nil {
-			of := func(i int) []byte { return layout.Of(i, shared.buffer) }
+			of := func(i int) []byte { return layout.Of(i, shared.Buffer) }
 			if err := l.values(layout, of, true); err != nil {
 				return err
 			}
@@ -289,8 +290,8 @@ func playTrainer(t *testing.T, socket string, all []line) error {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	layout := tensor.NewLayout(all[0].message(t).Tensors)
-	var shared *memory
-	of := func(i int) []byte { return layout.Of(i, shared.buffer) }
+	var shared *shm.Memory
+	of := func(i int) []byte { return layout.Of(i, shared.Buffer) }
 	for _, l := range all {
 		if l.Body["kind"] == "wait" {
 			continue // it comes when an answer takes seconds
@@ -312,7 +313,7 @@ func playTrainer(t *testing.T, socket string, all []line) error {
 			err = l.compare(m)
 		}
 		if err == nil && l.Body["path"] != nil {
-			shared, err = mapPath(m.Path, m.Bytes)
+			shared, err = shm.Map(m.Path, m.Bytes)
 		}
 		if err == nil && shared != nil && l.Values != nil && all[0].Body["parameters"] == Shared {
 			err = l.values(layout, of, false)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/notice"
+	"github.com/starling-ml/starling/internal/shm"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
@@ -100,7 +101,7 @@ func Open(c Config) (*Listener, error) {
 			socket.Close(), os.RemoveAll(private))
 	}
 	l := &Listener{config: c, socket: socket, trainers: make(chan *Trainer), closed: make(chan struct{})}
-	removeStale(memoryFolder(c.Memory))
+	shm.RemoveStale(shm.Folder(c.Memory))
 	l.clients.Add(1)
 	go l.run()
 	return l, nil
@@ -247,7 +248,7 @@ func (l *Listener) welcome(t *Trainer) error {
 	}
 	welcome := Message{
 		Kind: "welcome", Run: l.config.Run, Peer: l.config.Peer, Name: l.config.Name, Seed: l.config.Seed,
-		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
+		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.Path, InPlace: t.inPlace,
 		Export: t.hello.Export, Described: len(t.hello.Base) > 0, Release: build.Version,
 		Identity: tensor.Identity{Samples: t.hello.Samples},
 	}
@@ -277,7 +278,7 @@ func (t *Trainer) begin() error {
 		return t.link.end(refuse(CodeMessage, "the first step has no parameters: %d bytes are expected", t.layout.Bytes))
 	}
 	t.fresh = true
-	return t.memory.unlink()
+	return t.memory.Unlink()
 }
 
 // admit validates a trainer's attach message and allocates memory for its parameters.
@@ -321,15 +322,15 @@ func (l *Listener) allocate(t *Trainer) error {
 		if t.slot == nil {
 			t.link.sentBytes = size
 		}
-		t.memory = &memory{buffer: make([]byte, t.link.sentBytes)}
+		t.memory = &shm.Memory{Buffer: make([]byte, t.link.sentBytes)}
 		return nil
 	}
 	var err error
-	if t.memory, err = newMemory(memoryFolder(l.config.Memory), size, l.closed); err != nil {
+	if t.memory, err = shm.New(shm.Folder(l.config.Memory), size, l.closed); err != nil {
 		return refuse(CodeMemory, "no room to share parameters: %v: free some, or set worker.memory to another folder", err)
 	}
 	if t.slot != nil {
-		t.slot.shared = t.memory.buffer
+		t.slot.shared = t.memory.Buffer
 	}
 	return nil
 }

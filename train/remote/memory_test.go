@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/shm"
 )
 
 // names lists a folder.
@@ -27,12 +29,12 @@ func names(t *testing.T, folder string) (all []string) {
 func TestWhatAKilledAgentLeftIsRemoved(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
-	living, err := newMemory(folder, 100, nil)
+	living, err := shm.New(folder, 100, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"starling-notes", filepath.Base(living.path)}
-	for _, name := range []string{"starling-notes", sharedPrefix + "1"} {
+	want := []string{"starling-notes", filepath.Base(living.Path)}
+	for _, name := range []string{"starling-notes", shm.Prefix + "1"} {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte("parameters"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +44,7 @@ func TestWhatAKilledAgentLeftIsRemoved(t *testing.T) {
 	if left := names(t, folder); !slices.Equal(left, want) {
 		t.Errorf("%q are left, want %q", left, want)
 	}
-	if err := living.release(); err != nil {
+	if err := living.Release(); err != nil {
 		t.Error(err)
 	}
 }
@@ -67,7 +69,7 @@ func TestNothingIsLeftOfATrainerThatWasAboutToAttach(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := newMemory(folder, 100, d.closed); !errors.Is(err, errClosed) {
+	if _, err := shm.New(folder, 100, d.closed); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("memory behind a closed listener: %v", err)
 	}
 	if left := names(t, folder); len(left) > 0 {

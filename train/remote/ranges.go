@@ -56,7 +56,7 @@ func (t *Trainer) resident(lo, hi int) []float32 {
 	if lo < 0 || hi > t.layout.Params {
 		return nil
 	}
-	return t.window.InPlace(t.memory.buffer, t.window.AppendSpans(nil, lo, hi))
+	return t.window.InPlace(t.memory.Buffer, t.window.AppendSpans(nil, lo, hi))
 }
 
 // Commit stores new values for the range of the last Open, or for a resident range that was changed in place.
@@ -135,9 +135,9 @@ func (t *Trainer) locate(spans []tensor.Span) ([]byte, error) {
 	case t.slot != nil:
 		return t.slot.pack(spans), nil
 	case t.hello.Parameters == Shared || t.Gone():
-		return t.memory.buffer, nil
+		return t.memory.Buffer, nil
 	}
-	return t.memory.buffer, t.fetch()
+	return t.memory.Buffer, t.fetch()
 }
 
 // load is locate, and fills the spans with the client's values.

@@ -100,9 +100,9 @@ func TestRangesLongerThanTheSlot(t *testing.T) {
 	everyClient(t, model, func(t *testing.T, p pair) {
 		own := p.client.own
 		if own == nil {
-			own = p.client.memory.buffer
-		} else if p.inPlace && len(p.memory.buffer) > slotBytes {
-			t.Errorf("the agent has a buffer of %d bytes", len(p.memory.buffer))
+			own = p.client.memory.Buffer
+		} else if p.inPlace && len(p.memory.Buffer) > slotBytes {
+			t.Errorf("the agent has a buffer of %d bytes", len(p.memory.Buffer))
 		}
 		p.layout.Write(own, before)
 		p.beginTurn(t)

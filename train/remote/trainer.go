@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-ml/starling/internal/shm"
 	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
 )
@@ -27,7 +28,7 @@ type Trainer struct {
 	link   *link
 	hello  Message
 	layout tensor.Layout
-	memory *memory
+	memory *shm.Memory
 
 	base     []float32 // the parameters as they were last written
 	fresh    bool      // the buffer holds the trainer's current parameters
@@ -109,7 +110,7 @@ func (t *Trainer) unpack(err error) bool {
 	if int64(len(bye.State)) < t.layout.Bytes {
 		return false
 	}
-	bye.State = bye.State[copy(t.memory.buffer, bye.State):]
+	bye.State = bye.State[copy(t.memory.Buffer, bye.State):]
 	if len(bye.State) == 0 {
 		bye.State = nil
 	}
@@ -121,7 +122,7 @@ func (t *Trainer) Left() bool { return t.left }
 
 // Intact reports whether the trainer has gone and the last parameters that it provided are retained and finite.
 func (t *Trainer) Intact() bool {
-	return t.Gone() && t.Retained() && vec.Finite(t.layout.Read(t.memory.buffer, t.base))
+	return t.Gone() && t.Retained() && vec.Finite(t.layout.Read(t.memory.Buffer, t.base))
 }
 
 // receive stores parameters that arrived as a blob.
@@ -136,7 +137,7 @@ func (t *Trainer) receive(blob []byte) error {
 				len(blob), "the mapping"))
 		}
 	case int64(len(blob)) == t.layout.Bytes:
-		copy(t.memory.buffer, blob)
+		copy(t.memory.Buffer, blob)
 		t.fresh = true
 	case len(blob) > 0:
 		return t.link.end(refuse(CodeMessage, "parameters of %d bytes: %d are expected", len(blob), t.layout.Bytes))
@@ -173,7 +174,7 @@ func (t *Trainer) Params() ([]float32, error) {
 	if err := t.fetch(); err != nil {
 		return nil, err
 	}
-	return t.layout.Read(t.memory.buffer, t.base), nil
+	return t.layout.Read(t.memory.Buffer, t.base), nil
 }
 
 // Initial returns a copy of the parameters with which a run starts. It refuses the trainer if one is not finite.
@@ -201,7 +202,7 @@ func (t *Trainer) SetParams(params []float32) error {
 			return err
 		}
 	}
-	t.layout.Write(t.memory.buffer, params)
+	t.layout.Write(t.memory.Buffer, params)
 	t.base, t.changed = params, true
 	return nil
 }
@@ -219,14 +220,14 @@ func (t *Trainer) Move(from, to []float32) error {
 	if err := t.fetch(); err != nil {
 		return err
 	}
-	if plain := t.layout.Plain(t.memory.buffer); len(plain) == len(to) { // safe in place, because the trainer is waiting
+	if plain := t.layout.Plain(t.memory.Buffer); len(plain) == len(to) { // safe in place, because the trainer is waiting
 		for i := range plain {
 			plain[i] += to[i] - from[i]
 		}
 		t.base, t.changed = nil, true
 		return nil
 	}
-	params := t.layout.Read(t.memory.buffer, t.base)
+	params := t.layout.Read(t.memory.Buffer, t.base)
 	vec.Axpy(params, -1, from)
 	vec.Axpy(params, 1, to)
 	return t.SetParams(params)
@@ -281,7 +282,7 @@ func (t *Trainer) answer(kind string, p Place) Message {
 		m.Kind = "changed"
 	}
 	if t.changed && t.hello.Parameters == Sent && !t.inPlace {
-		m.Blob = t.memory.buffer
+		m.Blob = t.memory.Buffer
 	}
 	if p.Data.equal(t.sentData) {
 		m.Data = nil
@@ -322,7 +323,7 @@ func (t *Trainer) Release() error {
 	}
 	spooled := t.link.spooled
 	t.link.spooled = nil
-	return errors.Join(t.memory.release(), discard(spooled))
+	return errors.Join(t.memory.Release(), discard(spooled))
 }
 
 // explain turns an I/O error into a message that names the trainer.

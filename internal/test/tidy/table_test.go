@@ -42,6 +42,7 @@ var baseRules = map[string]importRule{
 	"internal/floats":     {why: "pure packages do not use unsafe"},
 	"internal/frame":      {why: "both connections of a script have one framing"},
 	"internal/cores":      {why: "pure packages start no goroutines, so their callers supply the cores"},
+	"internal/shm":        {why: "parameters and gradients are shared with a script alike"},
 	"internal/elide":      {why: "drawings of graphs and reports shorten names alike", pure: true},
 	"topology": {
 		may:    []string{"internal/charset", "internal/elide", "internal/seed"},
@@ -87,7 +88,9 @@ var baseRules = map[string]importRule{
 		why: "checkpoints and trainers of other processes describe tensors alike, and neither needs the other for it",
 	},
 	"train/remote": {
-		may: []string{"vec", "train", "train/tensor", "internal/build", "internal/notice", "internal/frame"},
+		may: []string{
+			"vec", "train", "train/tensor", "internal/build", "internal/notice", "internal/frame", "internal/shm",
+		},
 		why: "a client of the trainer protocol needs no other package",
 	},
 	"vec/asm": {
