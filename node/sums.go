@@ -42,6 +42,7 @@ func (n *Node) openSums() {
 		Self: n.ID(), Forced: batches == consensus.SharedBatches, MinBits: gradient.AtLeast(n.config.Train.MinBits),
 	}
 	n.hub = sums.New(config, dial, n.options.Log)
+	n.hub.Memory = string(n.config.Worker.Memory)
 	n.withoutSums = map[consensus.Peer]bool{}
 }
 

@@ -13,6 +13,7 @@ from types import TracebackType
 from typing import Any, ClassVar, NamedTuple, cast
 
 from ._agent import gate
+from ._clock.overhead import overhead
 from ._clock.resuming import StepCount
 from ._hooks.bytecode import caller_checks
 from ._session import own_agent
@@ -142,6 +143,10 @@ class Mesh:
 
     def push(self, loss: float | None = None, steps: int = 1) -> None:
         """Do the first half of step. Until pull has returned, leave the parameters alone."""
+        with overhead:
+            self._push(loss, steps)
+
+    def _push(self, loss: float | None, steps: int) -> None:
         self.idle = False
         if self.session.replaced:
             raise Refused("model", ONE_MODEL)
@@ -175,6 +180,10 @@ class Mesh:
 
     def pull(self) -> bool:
         """Do the second half of step."""
+        with overhead:
+            return self._pull()
+
+    def _pull(self) -> bool:
         if self.connection.link is None or self.session.stopped:
             return False
         try:

@@ -1,6 +1,8 @@
 """A fake agent whose clock advances by a fixed amount with each step."""
 
+import io
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import numpy as np
 import starling
@@ -25,7 +27,7 @@ class Run:
     def data(self):
         return {"data": {"shards": [self.peers - 1], "of": self.peers}} if self.peers > 1 else {}
 
-    def instruct(self, kind, blob, vector, **fields):
+    def instruct(self, kind, blob, **fields):
         """Give this peer the ranges of tasks(step) and then their sum. tasks may also return an action or an answer."""
         if kind == "begin":
             self.offers.append(fields)
@@ -45,9 +47,8 @@ class Run:
                 count = sum(map(len, task))
                 return {"action": "train", "bits": 32, "task": {"count": count}, "calls": task, "trims": True}
             return {"action": "train", "bits": 32, "task": dict(zip(("first", "count"), task))}
-        np.frombuffer(vector, np.float32)[:] = self.sum
         head = {key: self.offers[-1][key] + 1 for key in ("step", "depth")}
-        return {"action": "apply", "bits": 32, "head": head, "give": self.gives}
+        return {"action": "apply", "bits": 32, "head": head, "give": self.gives, "blob": self.sum}
 
     def take_part(self, kind, blob, again=False):
         if kind == "give":
@@ -83,6 +84,32 @@ class Run:
             a.go("go", self.count(), clock=self.clock, advance=gain, gain=gain, **self.data())
 
 
+class SumsLink:
+    """The script's end of a connection for sums. Like the agent of release 0.5.0, it offers no shared memory."""
+
+    def __init__(self, run):
+        self.run = run
+
+    def send(self, kind, blob=b"", **fields):
+        if kind in ("begin", "submit"):
+            self.answer = dict(self.run.instruct(kind, blob, **fields))
+        elif kind != "sums":
+            self.run.take_part(kind, blob, **fields)
+
+    def read_head(self):
+        blob = self.answer.pop("blob", b"")
+        if isinstance(blob, int):  # the sum of no task
+            blob = np.zeros(self.run.offers[-1]["offer"]["size"], np.float32)
+        self.blob = io.BytesIO(bytes(self.answer.pop("state", blob)))
+        return self.answer, len(self.blob.getbuffer())
+
+    def read_into(self, buffer):
+        assert self.blob.readinto(buffer) == len(buffer)
+
+    def close(self):
+        pass
+
+
 def always(*tasks):
     """Return the tasks of every step: an action, or ranges of parts."""
     return lambda step: tasks[0] if isinstance(tasks[0], str) else tasks
@@ -97,8 +124,7 @@ def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, tasks=None):
     with agent(folder, *[run.talk] * attaches) as at, monkeypatch.context() as patch:
         patch.setenv("STARLING_SOCKET", at)
         if tasks:
-            patch.setattr("starling._summing.channel.Channel.ask", run.instruct)
-            patch.setattr("starling._summing.channel.Channel.tell", run.take_part)
+            patch.setattr("starling._summing.channel.Link", SimpleNamespace(connect=lambda *_: SumsLink(run)))
         try:
             yield run
         finally:

@@ -8,7 +8,7 @@ It follows the rules of real accelerators that the CPU does not have:
 - The host waits for that work whenever it reads a value or copies, except from pinned memory with non_blocking.
   counted() lists these waits.
 - While one thread is in blocked(), as in a collective of NCCL, the waits of other threads do not end.
-- Copies inside torch.gpu.stream wait for nothing.
+- Copies inside torch.gpu.stream wait for nothing. An event waits for the work that was queued before it.
 - Inside metal(), it has no pinned memory, and a copy to the host needs an address that is a multiple of 4.
 
 The CPU's kernels do the arithmetic. PyTorch 2.10 and later have the hook that this needs; see AVAILABLE.
@@ -68,7 +68,20 @@ class Backend:
         def capture_begin(self):
             pass
 
-    Stream = set_device = staticmethod(lambda device: device)
+    class Event:
+        def __init__(self, enable_timing=False):
+            self.at = None
+
+        def record(self, _stream):
+            self.at = max(stream.idle_at, time.monotonic())
+
+        def synchronize(self):
+            time.sleep(max(self.at - time.monotonic(), 0))
+
+        def elapsed_time(self, end):
+            return 1000 * (end.at - self.at)
+
+    Stream = current_stream = set_device = staticmethod(lambda device: device)
 
     @contextmanager
     def stream(self, _):

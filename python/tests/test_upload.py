@@ -1,37 +1,14 @@
 """Gradients travel in buckets and in any code, and begin to leave during the backward pass."""
 
-import contextlib
 import math
 
 import pytest
 import torch
+from echo import Echo
 from starling._summing import codes, gradients
-from starling._summing.upload import Upload
-from starling._summing.vector import Vector
 
 ERRORS = {32: 0, 16: 0.003, 8: 0.04, 4: 0.15}
 OVERLAPS = torch.__version__ >= "2.1"
-
-
-class Echo:
-    """An agent whose sum has one term."""
-
-    copying = contextlib.nullcontext
-
-    def __init__(self, parameters):
-        self.upload = Upload(Vector(parameters, [], 1), self)
-        self.parts = []
-
-    def tell(self, kind, blob, again=False):
-        self.parts = [] if again else [*self.parts, bytes(blob)]
-
-    def exchange(self, bits):
-        vector = self.upload.vector
-        vector.begin_figures()
-        rest = self.upload.finish()
-        data, self.parts = b"".join([*self.parts, rest]), []
-        vector.memory[: len(data)] = data
-        vector.give_sum(bits)
 
 
 @pytest.fixture(autouse=True)
@@ -78,6 +55,7 @@ def test_the_bytes_are_those_of_the_agent():  # the tests of package vec have th
 
 CHANGES = {
     "none": lambda model: None,
+    "a small value": lambda model: model[3].weight.grad.data[7, 0].mul_(1 + 1e-6),
     "a mask": lambda model: model[3].weight.grad.data[7].zero_(),
     "another pass": lambda model: model(torch.ones(16)).sum().backward(),
 }
@@ -88,7 +66,12 @@ def test_gradients_leave_early_unless_the_script_changes_them(change):
     model = torch.nn.Sequential(*(torch.nn.Linear(16, 16) for _ in range(4)))
     agent = Echo(list(model.parameters()))
     early = []
-    model[0].weight.register_hook(lambda _: early.append(bool(agent.parts)))
+
+    def look(_):
+        agent.upload.pause()
+        early.append(bool(agent.parts))
+
+    model[0].weight.register_hook(look)
     for _ in range(2):
         agent.upload.begin(32)
         agent.upload.overlap()
@@ -98,3 +81,17 @@ def test_gradients_leave_early_unless_the_script_changes_them(change):
         agent.exchange(32)
         assert all(map(torch.equal, want, (p.grad for p in model.parameters())))
     assert (early[0], early[-1]) == (OVERLAPS, OVERLAPS and change == "none")
+
+
+def test_an_agent_that_dies_during_a_sum_leaves_a_gradient_of_the_whole_batch():
+    parameters = [torch.nn.Parameter(torch.zeros(300)) for _ in range(3)]
+    agent = Echo(parameters)
+    agent.dies_after = 2 * 4 * gradients.HOST_BUCKET  # inside a gradient
+    for p in parameters:
+        p.grad = torch.ones(300)
+    vector = agent.upload.vector
+    vector.factor = 0.25  # the sum then has 0.25, and a portion of one eighth stands for 2
+    assert not agent.exchange(32)
+    vector.keep_own(8)
+    values = torch.cat([p.grad for p in vector.parameters])
+    assert values.tolist() == [0.25] * (300 + 128) + [2] * (172 + 300)

@@ -52,7 +52,7 @@ func Write(w io.Writer, m Message) error {
 	if err != nil {
 		return err
 	}
-	payload := payloadOf(m)
+	payload := Payload(m)
 	header := binary.LittleEndian.AppendUint32(nil, uint32(len(text)))
 	header = binary.LittleEndian.AppendUint32(header, uint32(len(payload)))
 	if _, err = w.Write(slices.Concat(header, text)); err == nil && len(payload) > 0 {
@@ -63,6 +63,11 @@ func Write(w io.Writer, m Message) error {
 
 // Read reads a message, and checks its limits.
 func Read(r io.Reader) (Message, error) {
+	return ReadInto(r, func(bytes int) []byte { return make([]byte, bytes) })
+}
+
+// ReadInto is like Read, but takes the memory of a chunk from alloc. It returns that chunk even with an error.
+func ReadInto(r io.Reader, alloc func(bytes int) []byte) (Message, error) {
 	var header [headerSize]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return nil, err
@@ -79,21 +84,21 @@ func Read(r io.Reader) (Message, error) {
 	if err := json.Unmarshal(text, &e); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	m := e.open(int(payloadSize))
+	m := e.open(int(payloadSize), alloc)
 	if m == nil || PayloadSize(m) != int(payloadSize) || !m.valid() {
-		return nil, ErrMalformed
+		return m, ErrMalformed
 	}
-	_, err := io.ReadFull(r, payloadOf(m))
+	_, err := io.ReadFull(r, Payload(m))
 	return m, err
 }
 
 // open returns the message with room for its payload, or nil.
-func (e envelope) open(payloadSize int) Message {
+func (e envelope) open(payloadSize int, alloc func(int) []byte) Message {
 	switch {
 	case e.Status != nil:
 		return *e.Status
 	case e.Chunk != nil:
-		e.Chunk.Values.Data = make([]byte, payloadSize)
+		e.Chunk.Values.Data = alloc(payloadSize)
 		return *e.Chunk
 	case e.Filler != nil:
 		e.Filler.Data = make([]byte, payloadSize)

@@ -118,8 +118,9 @@ type Instruction struct {
 	Calls [][]int `json:"calls,omitempty"`
 	Trims bool    `json:"trims,omitempty"`
 
-	Sum   [][]byte `json:"-"` // in consecutive chunks
-	State []byte   `json:"-"`
+	Shape gradient.Shape `json:"-"` // of that vector
+	Sum   [][]byte       `json:"-"` // in consecutive chunks
+	State []byte         `json:"-"`
 }
 
 func (Wake) event()     {}

@@ -29,6 +29,8 @@ type Config struct {
 	Self    protocol.Peer
 	Forced  bool          // the peers share batches however little time that saves
 	MinBits gradient.Bits // the narrowest code that this peer allows; 0: any
+	// Alloc returns the memory for a chunk of a sum; see Machine.Vectors. If it is nil, each chunk has new memory.
+	Alloc func(bytes int) []byte
 }
 
 // Machine is one peer. It is not safe for concurrent use, and no vector in an event or effect may be modified.
@@ -56,6 +58,7 @@ type Machine struct {
 func New(c Config) *Machine {
 	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never}
 	m.self.MinBits = c.MinBits
+	m.adder.Alloc = c.Alloc
 	m.regroup()
 	return m
 }

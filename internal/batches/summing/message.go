@@ -340,9 +340,10 @@ func (c Copy) valid() bool { return c.Head.valid() && c.Head.Chain != 0 }
 func IsBulk(m Message) bool { return PayloadSize(m) > 0 }
 
 // PayloadSize returns the bytes of a gradient or state in a message.
-func PayloadSize(m Message) int { return len(payloadOf(m)) }
+func PayloadSize(m Message) int { return len(Payload(m)) }
 
-func payloadOf(m Message) []byte {
+// Payload returns those bytes.
+func Payload(m Message) []byte {
 	switch m := m.(type) {
 	case Chunk:
 		return m.Values.Data

@@ -19,6 +19,7 @@ type round struct {
 // hold its inputs and results.
 type attempt struct {
 	vector   uint64
+	bits     gradient.Bits
 	shipped  map[Range]int // the chunks of this peer's terms that it has sent to the owners
 	summed   int           // it has summed those of the first chunks that it owns
 	sum      [][]byte      // the first chunks, as far as they have arrived
@@ -38,10 +39,14 @@ const (
 	minChunk = 1 << 12
 )
 
+// ChunkSize returns the values in each chunk of a vector but the last.
+func ChunkSize(s gradient.Shape) int {
+	size := min(max((s.Size+evenChunks-1)/evenChunks, minChunk), maxChunk)
+	return (size + gradient.Block - 1) / gradient.Block * gradient.Block
+}
+
 func (m *Machine) chunks() chunking {
-	values := m.self.Offer.Size
-	size := min(max((values+evenChunks-1)/evenChunks, minChunk), maxChunk)
-	size = (size + gradient.Block - 1) / gradient.Block * gradient.Block
+	values, size := m.self.Offer.Size, ChunkSize(m.self.Offer.Shape)
 	return chunking{whole: m.self.Offer.Shape, size: size, count: (values + size - 1) / size}
 }
 
@@ -102,7 +107,7 @@ func (p *Plan) partsOf(id ID) (parts int) {
 
 func (m *Machine) attemptOf(p *Plan) *attempt {
 	if vector := p.vector(m.self.Head); vector != m.round.attempt.vector {
-		m.round.attempt = attempt{vector: vector, shipped: map[Range]int{}}
+		m.round.attempt = attempt{vector: vector, bits: p.Bits, shipped: map[Range]int{}}
 	}
 	return &m.round.attempt
 }

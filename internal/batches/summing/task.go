@@ -79,7 +79,7 @@ func (m *Machine) beginTask(task Range, p *Plan) {
 	s.Phase = Working
 	s.Doing = task
 
-	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.minBits())}
+	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.minBits()), Shape: s.Offer.Shape}
 	batch, grain := m.batchOf(s), s.Offer.Parts()/s.Offer.MicroBatches
 	d := &draft{bits: i.Bits, load: s.trainer().RangeLoad(batch, task.First, task.Count)}
 	if len(p.Order) > 0 {

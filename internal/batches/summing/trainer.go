@@ -169,7 +169,9 @@ func (m *Machine) apply(r record) {
 	}
 	m.accountStep(&r.Plan)
 	gives := m.find(m.awaitsCopy) != nil && m.isFinite(r)
-	m.instruct(Instruction{Action: Apply, Head: r.head(), Bits: r.Plan.Bits, Sum: r.sum, Give: gives})
+	m.instruct(Instruction{
+		Action: Apply, Head: r.head(), Give: gives, Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum,
+	})
 }
 
 func (m *Machine) isFinite(r record) bool {

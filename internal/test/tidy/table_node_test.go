@@ -38,7 +38,10 @@ var nodeRules = map[string]importRule{
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/sums": {
-		may:    []string{"consensus/protocol", "internal/batches/summing", "internal/frame"},
+		may: []string{
+			"consensus/protocol", "internal/batches/summing", "internal/batches/gradient", "internal/frame", "internal/floats",
+			"internal/shm", "internal/disk",
+		},
 		others: []string{"go.uber.org/zap"},
 		why:    "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
 	},

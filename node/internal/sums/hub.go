@@ -1,5 +1,8 @@
 // Package sums drives the summing.Machine of an agent. A [Hub] connects it to the neighbours (link.go) and to a trainer
-// (conversation.go, script.go). It runs outside the node's event loop, so that a checkpoint delays no other peer.
+// (conversation.go). It runs outside the node's event loop, so that a checkpoint delays no other peer.
+//
+// A script (script.go) writes its gradient to shared memory (region.go), a slot at a time. The agent codes that into
+// chunks (upload.go), whose buffers it recycles (pool.go), and passes the sum back in the same way (download.go).
 package sums
 
 import (
@@ -20,6 +23,9 @@ type Dial func(context.Context, protocol.Peer) (io.ReadWriteCloser, error)
 
 // Hub is safe for concurrent use.
 type Hub struct {
+	// Memory is the folder for the memory that the hub shares with a script; empty selects a default.
+	Memory string
+
 	self   protocol.Peer
 	dial   Dial
 	log    *zap.Logger
@@ -29,7 +35,9 @@ type Hub struct {
 
 	mu       sync.Mutex
 	machine  *summing.Machine
+	pool     pool
 	timer    *time.Timer
+	wake     protocol.Time   // for which the timer is set
 	peers    []protocol.Peer // in the view
 	links    map[protocol.Peer]*link
 	dialling map[protocol.Peer]bool
@@ -39,9 +47,11 @@ type Hub struct {
 // New returns a hub without neighbours.
 func New(c summing.Config, dial Dial, log *zap.Logger) *Hub {
 	h := &Hub{
-		self: c.Self, dial: dial, log: log, origin: time.Now(), machine: summing.New(c),
+		self: c.Self, dial: dial, log: log, origin: time.Now(), wake: protocol.Never,
 		links: map[protocol.Peer]*link{}, dialling: map[protocol.Peer]bool{},
 	}
+	c.Alloc = h.pool.get
+	h.machine = summing.New(c)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
@@ -102,26 +112,44 @@ func (h *Hub) Close() {
 
 // step passes an event to the machine, and carries out its effects without blocking. The caller holds mu.
 func (h *Hub) step(ev summing.Event) {
+	if h.pool.runsLow() {
+		h.pool.sweep(h.machine.Vectors)
+	}
 	now := protocol.Time(time.Since(h.origin))
 	for _, effect := range h.machine.Step(now, ev) {
 		switch e := effect.(type) {
 		case summing.Send:
-			h.links[e.To].send(e.Message)
+			if h.links[e.To].send(e.Message) {
+				h.pool.pin(summing.Payload(e.Message))
+			}
 		case summing.Disconnect:
 			h.links[e.Peer].cancel()
 			delete(h.links, e.Peer)
 		case summing.Instruction:
-			h.trainer.instructions <- e
+			h.trainer.instruct(e)
 		}
+	}
+	if h.trainer != nil {
+		chunks, _, _ := h.machine.Arrived()
+		h.trainer.signalArrival(len(chunks))
+	}
+	h.setTimer(now)
+}
+
+// setTimer leaves a timer that is early, because most deadlines only move on, and a needless Wake is harmless.
+func (h *Hub) setTimer(now protocol.Time) {
+	at := h.machine.Wake()
+	if at >= h.wake {
+		return
 	}
 	if h.timer != nil {
 		h.timer.Stop()
 	}
-	if at := h.machine.Wake(); at != protocol.Never {
-		h.timer = time.AfterFunc(time.Duration(at.Sub(now)), func() {
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			h.step(summing.Wake{})
-		})
-	}
+	h.wake = at
+	h.timer = time.AfterFunc(time.Duration(at.Sub(now)), func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.wake = protocol.Never
+		h.step(summing.Wake{})
+	})
 }

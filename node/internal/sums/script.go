@@ -3,10 +3,12 @@ package sums
 // This file has the messages on a script's connection for sums; see docs/reference/TRAINER.md.
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"sync"
 
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/frame"
@@ -19,73 +21,151 @@ type request struct {
 	summing.Begin
 	summing.Part
 	summing.Submit
+
+	Memory *passage `json:"memory"` // in the first begin
+	Shared *place   `json:"shared"` // replaces the blob of part and submit
+	// Overflows says that the agent should not take a value that is not finite for a fault.
+	Overflows bool `json:"overflows"`
 }
 
 // ErrRequest means that a script has broken the protocol.
 var ErrRequest = errors.New("invalid message on the connection for sums")
 
+// script is one connection. One goroutine reads it and runs the upload, and another runs the download.
+type script struct {
+	*Conversation
+	folder string        // for shared memory
+	region *region       // or nil; it does not change while the download runs
+	credit chan struct{} // has an item for each slot whose part of a sum the script has yet to take
+
+	in     io.Reader
+	upload upload
+
+	writing sync.Mutex
+	out     io.Writer
+}
+
 // ServeScript holds a conversation until the connection ends. The caller must then close that.
 func (h *Hub) ServeScript(in io.Reader, out io.Writer) error {
-	c := h.Attach()
-	defer c.Close()
+	s := &script{Conversation: h.Attach(), folder: h.Memory, in: in, out: out, credit: make(chan struct{}, slots)}
+	r, blob, err := s.read()
+	if err == nil && r.Memory != nil {
+		err = s.share(*r.Memory)
+	}
+	ended := make(chan struct{})
 	go func() {
-		for i := range c.Instructions() {
-			_ = writeInstruction(out, i) // the reader sees a broken connection too
-		}
+		(&download{script: s, ended: ended}).run()
+		<-ended
+		s.release()
 	}()
-	for size := 0; ; {
-		ev, err := readEvent(in, size)
+	defer close(ended)
+	defer s.Close()
+	defer s.resetUpload()
+	for err == nil {
+		if err = s.handle(r, blob); err == nil {
+			r, blob, err = s.read()
+		}
+	}
+	return err
+}
+
+func (s *script) read() (r request, blob uint64, err error) {
+	blob, err = frame.ReadHead(s.in, &r, maxBody)
+	if invalid, ok := errors.AsType[frame.InvalidError](err); ok {
+		err = fmt.Errorf("%w: %w", ErrRequest, invalid)
+	}
+	return r, blob, err
+}
+
+func (s *script) handle(r request, blob uint64) error {
+	size := s.upload.shape.Size
+	switch {
+	case r.Kind == "begin" && blob == 0 && r.Valid():
+		s.resetUpload()
+		s.upload.shape = r.Offer.Shape
+		s.Tell(r.Begin)
+		return nil
+	case r.Kind == "part" && blob < 4*uint64(size):
+		return s.handlePart(r, int(blob))
+	case r.Kind == "submit" && size > 0 && blob <= 4*uint64(size) && (blob > 0 || r.Shared != nil):
+		return s.handleSubmit(r, int(blob))
+	case r.Kind == "free" && blob == 0:
+		s.returnCredit()
+		return nil
+	case r.Kind == "give" && blob > 0 && blob <= uint64(summing.MaxState(size)):
+		state := make([]byte, blob)
+		_, err := io.ReadFull(s.in, state)
+		if err == nil {
+			s.Tell(summing.Give{State: state})
+		}
+		return err
+	}
+	return fmt.Errorf("%w: %.20q with a blob of %d bytes is outside the limits", ErrRequest, r.Kind, blob)
+}
+
+func (s *script) handlePart(r request, blob int) error {
+	if r.Again {
+		s.resetUpload()
+		s.Tell(summing.Part{Again: true})
+	}
+	if err := s.take(r.Shared, blob); err != nil || r.Shared == nil {
+		return err
+	}
+	return s.write(slotMessage{Action: "free"})
+}
+
+func (s *script) handleSubmit(r request, blob int) error {
+	if err := s.take(r.Shared, blob); err != nil {
+		return err
+	}
+	r.Submit.Data = s.upload.last()
+	r.Faulty = r.Faulty || s.upload.hasOverflow && !r.Overflows
+	s.Tell(r.Submit)
+	s.resetUpload()
+	return nil
+}
+
+func (s *script) returnCredit() {
+	select {
+	case <-s.credit:
+	default:
+	}
+}
+
+// take adds the values of a message to the upload.
+func (s *script) take(shared *place, blob int) error {
+	if s.region != nil && blob > 0 {
+		return fmt.Errorf("%w: it has a blob, although the script has mapped the shared memory", ErrRequest)
+	}
+	if shared == nil {
+		return s.takeCoded(s.in, blob)
+	}
+	data, err := s.region.at(*shared)
+	switch {
+	case err != nil:
+		return err
+	case s.region.Plain:
+		return s.takePlain(data)
+	}
+	return s.takeCoded(bytes.NewReader(data), len(data))
+}
+
+// write sends some messages without blobs at once.
+func (s *script) write(bodies ...any) error {
+	var all []byte
+	for _, body := range bodies {
+		head, err := frame.Head(body, 0)
 		if err != nil {
 			return err
 		}
-		if begin, ok := ev.(summing.Begin); ok {
-			size = begin.Offer.Size
-		}
-		c.Tell(ev)
+		all = append(all, head...)
 	}
+	return s.writeBuffers(net.Buffers{all})
 }
 
-// readEvent reads the next message of a script whose gradient has size values.
-func readEvent(in io.Reader, size int) (summing.Event, error) {
-	var r request
-	blob, err := frame.ReadHead(in, &r, maxBody)
-	if invalid, ok := errors.AsType[frame.InvalidError](err); ok {
-		return nil, fmt.Errorf("%w: %w", ErrRequest, invalid)
-	}
-	if err != nil {
-		return nil, err
-	}
-	switch {
-	case r.Kind == "begin" && blob == 0 && r.Valid():
-		return r.Begin, nil
-	case r.Kind == "part" && blob < 4*uint64(size):
-		r.Part.Data, err = readBlob(in, blob)
-		return r.Part, err
-	case r.Kind == "submit" && blob > 0 && blob <= 4*uint64(size):
-		r.Submit.Data, err = readBlob(in, blob)
-		return r.Submit, err
-	case r.Kind == "give" && blob > 0 && blob <= uint64(summing.MaxState(size)):
-		state, err := readBlob(in, blob)
-		return summing.Give{State: state}, err
-	}
-	return nil, fmt.Errorf("%w: %.20q with a blob of %d bytes is outside the limits", ErrRequest, r.Kind, blob)
-}
-
-func readBlob(in io.Reader, size uint64) ([]byte, error) {
-	blob := make([]byte, size)
-	_, err := io.ReadFull(in, blob)
-	return blob, err
-}
-
-func writeInstruction(out io.Writer, i summing.Instruction) (err error) {
-	blob := len(i.State)
-	parts := net.Buffers{nil, i.State}
-	for _, chunk := range i.Sum {
-		blob += len(chunk)
-		parts = append(parts, chunk)
-	}
-	if parts[0], err = frame.Head(i, uint64(blob)); err == nil {
-		_, err = parts.WriteTo(out)
-	}
+func (s *script) writeBuffers(buffers net.Buffers) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	_, err := buffers.WriteTo(s.out)
 	return err
 }

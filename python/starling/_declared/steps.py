@@ -6,8 +6,10 @@ from collections.abc import Callable
 from statistics import fmean
 from typing import Any
 
+from .._clock.overhead import overhead
 from .._devices.shards import is_sharded
 from .._loops.gain import GradientScale
+from .._summing.instruction import Action
 from .._summing.sharing import Sharing
 from .._summing.step import Batch, Layout, Piece, SharedStep, Step
 from ..mesh import Mesh
@@ -39,6 +41,7 @@ class Steps:
         self._modes = self._current_modes()  # in the last backward pass
         self.reuses_batches = False  # a batch has several sums, as in a GAN
         self._scale = GradientScale()
+        self._deferred = 1.0  # see _weigh
         self._course = Course(optimizers)
         self._number = 0
         self._step: Step | None = None
@@ -71,7 +74,7 @@ class Steps:
         (piece,) = step.task
         step.begin_work(piece)
         self._is_timed = True
-        is_needed = not isinstance(step, SharedStep) or step.answer["action"] == "train"
+        is_needed = not isinstance(step, SharedStep) or step.answer.action is Action.TRAIN
         self._piece = piece if is_needed else piece._replace(parts=range(0))
 
     def portion(self, size: int) -> Portion:
@@ -106,13 +109,26 @@ class Steps:
         else:
             share = portion.share
         factor = share / portion.size if self._is_sum else share
-        scaled = self._parameters
-        if self._scales_losses:
-            scaled = list(roots) if isinstance(roots, (list, tuple)) else [roots]
-        self._scale.scale([tensor for tensor in scaled if tensor.requires_grad], factor)
+        self._weigh(roots, factor)
         self._shares.append(share)
         if is_loss:
             self._losses.append(roots.detach().float().reshape(()) * factor)
+
+    def _weigh(self, roots: Any, factor: float) -> None:
+        """The passes of a step usually have one factor. The vector then applies it, and no parameter needs a hook."""
+        if not self._shares:
+            self._deferred = 1.0
+            is_local = self.mesh.ranks == 1 and not self._scales_losses  # no collective precedes the vector
+            if isinstance(self._step, SharedStep) and factor and is_local:
+                self._deferred = factor
+                self._step.defer(factor)
+        scaled = self._parameters
+        if self._scales_losses:
+            scaled = list(roots) if isinstance(roots, (list, tuple)) else [roots]
+        if factor == self._deferred:
+            self._scale.release()
+        else:
+            self._scale.scale([tensor for tensor in scaled if tensor.requires_grad], factor / self._deferred)
 
     @property
     def awaits_sum(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
 import torch
@@ -23,6 +23,28 @@ def is_queued(value: Any) -> bool:
 def size_in_bytes(t: torch.Tensor) -> int:
     """Return the bytes of a tensor's elements."""
     return t.numel() * t.element_size()
+
+
+def copy_all(targets: Sequence[torch.Tensor], sources: Sequence[torch.Tensor]) -> None:
+    """Copy each source to its target. From PyTorch 2.1 on, one kernel of CUDA covers many tensors."""
+    if targets and hasattr(torch, "_foreach_copy_"):
+        torch._foreach_copy_(list(targets), list(sources))
+    else:
+        for target, source in zip(targets, sources):
+            target.copy_(source)
+
+
+def clone_all(tensors: Sequence[torch.Tensor]) -> list[torch.Tensor]:
+    """Return copies of some tensors, on their devices."""
+    copies = [torch.empty_like(t) for t in tensors]
+    copy_all(copies, tensors)
+    return copies
+
+
+def wait_for(t: torch.Tensor) -> None:
+    """Wait until the device of a tensor has run its queued kernels."""
+    if is_queued(t):
+        t.new_empty(1).cpu()
 
 
 def batches(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
@@ -76,8 +98,7 @@ class Transfers:
                 part.copy_(host)
             # PyTorch reuses pinned memory only when the copies from it are complete.
             flat = staging.to(device, non_blocking=pinned)
-            for (_, target), part in zip(batch, _split(flat, batch)):
-                target.copy_(part)
+            copy_all([target for _, target in batch], list(_split(flat, batch)))
 
     def defer(self, key: Hashable, value: torch.Tensor, then: Callable[[torch.Tensor], None]) -> None:
         """Call then with a copy of value on the host: at once if that needs no wait, and else in the next read.

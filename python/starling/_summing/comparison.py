@@ -14,6 +14,7 @@ from .._session import verification
 from .._session.generators import Generators
 from .channel import Channel
 from .codes import EXACT
+from .instruction import WHOLE, Action, Instruction
 from .traces import is_batch_norm, sample_gradient, without_dropout
 
 DROPOUTS = ("dropout", "dropout1d", "dropout2d", "dropout3d", "alpha_dropout", "feature_alpha_dropout")
@@ -106,13 +107,9 @@ class Noise:
 class Unshared(Channel):
     """Answers for the agent of a lone peer, so that its compared steps have the random numbers of shared ones."""
 
-    def __init__(self) -> None:
-        super().__init__("")
-
-    @staticmethod
-    def task(parts: int) -> dict[str, Any]:
+    def task(self) -> Instruction:
         """Return the instruction to train all of a batch."""
-        return {"action": "train", "bits": EXACT, "task": {"first": 0, "count": parts}}
+        return Instruction(Action.TRAIN, EXACT, range(self.vector.parts))
 
-    def ask(self, kind: str, blob: Any, vector: Any, **fields: Any) -> dict[str, Any]:
-        return {"action": "whole"}
+    def submit(self, **fields: Any) -> Instruction:
+        return WHOLE

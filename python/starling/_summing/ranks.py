@@ -7,13 +7,17 @@ need no group.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
 
 import torch
 
+from .._clock.overhead import overhead
 from .._devices.host import fetch
 from .channel import Channel
+from .instruction import Instruction
+from .vector import Vector
 
 distributed: Any = torch.distributed
 CHUNK = 1 << 26  # bytes that pass through a device at a time
@@ -91,13 +95,33 @@ def _device() -> Any:
 
 
 class Relay(Channel):
-    """The channel of one rank. All ranks must have the same vector when they submit it."""
+    """The channel of one rank. All ranks must have the same vector, and only rank 0 submits it."""
 
-    def ask(self, kind: str, blob: Any, vector: Any, **fields: Any) -> dict[str, Any]:
-        ask = super().ask
-        answer = from_first(lambda: ask(kind, blob, vector, **fields))
-        if answer["action"] == "apply":
-            with self.copying():
-                data = torch.frombuffer(vector, dtype=torch.uint8, count=answer["bytes"])
+    def __init__(self, address: str, vector: Vector) -> None:
+        super().__init__(address, vector)
+        self._pieces: dict[int, tuple[Any, int]] = {}  # of the sum at rank 0, with their bits, by their first value
+
+    def begin(self, **fields: Any) -> Instruction:
+        return from_first(partial(super().begin, **fields))
+
+    def submit(self, **fields: Any) -> Instruction:
+        return from_first(partial(super().submit, **fields))
+
+    def receive(self) -> bool:
+        places = from_first(self._collect)
+        pieces, self._pieces = self._pieces, {}
+        with overhead.copying():
+            for first, size, bits in places:
+                data = torch.empty(size, dtype=torch.int8, device="cpu") if own() else pieces.pop(first)[0]
                 _through_device(data, lambda part: distributed.broadcast(part, 0))
-        return answer
+                self.vector.take(first, data, bits)
+        return bool(places)
+
+    def _collect(self) -> list[tuple[int, int, int]]:
+        """Return the first value, the bytes and the bits of each piece, or none if the agent is gone."""
+        if not super().receive():
+            return []
+        return [(first, len(data), bits) for first, (data, bits) in self._pieces.items()]
+
+    def _deliver(self, first: int, data: Any, bits: int) -> None:
+        self._pieces[first] = data.clone(), bits

@@ -8,15 +8,20 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import Any
 
-from .._checks.watch import ModuleWatch
+from .._checks.watch import ModuleWatch, local
+from .._clock import slowdown
+from .._clock.overhead import overhead
+from .._devices.transfers import wait_for
 from .._session import verification
 from ..mesh import Mesh
 from . import codes, portable, ranks, sharded
 from .channel import Channel
 from .comparison import Comparison, Unshared
 from .holders import Holders, holders_of, is_only_fsdp
+from .instruction import Action, Instruction
 from .order import Order
 from .replica import Replica
+from .standing import Standing, State
 from .step import Batch, SharedStep, Step
 from .upload import Upload
 from .vector import Vector
@@ -43,7 +48,6 @@ class Sharing:
         """before is as for Order."""
         self._mesh = mesh
         self._session = mesh.session
-        self._channel = (Channel if mesh.ranks == 1 else ranks.Relay)(mesh.session.address)
         self.has_loader = loader is not None
         self._optimizers = optimizers
         self.order = Order(mesh, loader, before)
@@ -55,10 +59,9 @@ class Sharing:
         self._holders: list[Any] = []  # see open
         self.averaged: Holders | None = None  # None if the loop divides its tasks among its ranks
         self._comparison: Comparison | None = None
-        self._has_exchanged = False  # the state, in the current step
         self._upload: Upload | None = None
-        self._continues = False  # the replica is as the agent's last instruction has left it
-        self._copy: dict[str, Any] | None = None  # an instruction to load a state, until the loop has reached its step
+        self._standing = Standing()
+        self._last: tuple[int, SharedStep] | None = None  # the script's time when the last step began, if it was shared
 
     def open(self, holders: list[Any] | None = None, engine: Any = None) -> None:
         """Prepare to share the loop's batches, unless it has declined. engine is that of DeepSpeed, if the loop has it.
@@ -121,62 +124,84 @@ class Sharing:
 
     def begin(self, batch: Batch, whole: bool = False) -> Step:
         """Begin a step. With whole, every peer trains all of the script's batch, with the same random numbers."""
-        session, clock = self._session, self._session.clock
-        is_attached = self._mesh.connection.attached and not session.stopped and not clock.reading.finished
-        self._continues &= not isinstance(self.step, SharedStep) or self.step.answer["action"] == "apply"
-        if self._upload:  # the script may have caught an error in the last step
-            self._upload.release()
-        self._keep_copy()
-        if self._copy and self._copy["head"]["step"] <= clock.origin + batch.number:
-            self._copy = None
-        if self._comparison:
-            self._comparison.begin_step()
-        self._has_exchanged = False
-        if not self.offers or not (clock.skips or clock.lacks_total) or clock.unit.run:
-            self.close()
-            step = Step(batch, common=False, offered=False)
-        elif not is_attached:
-            self.close()
-            step = Step(batch, common=self.common)
-        elif whole and not self._copy:
-            self._continues = False
-            session.generators.seed(self._seed(batch))
-            step = Step(batch, common=True)
-        else:
-            step = self._offer(batch)
-        if self.common and not step.common:
-            session.generators.seed(f"{self._seed(batch)} {self._mesh.peer}")
-        session.sharing = self
+        with overhead:
+            self._end_previous()
+            step = self._choose(batch, whole)
+            if self.common and not step.common:
+                self._session.generators.seed(f"{self._seed(batch)} {self._mesh.peer}")
+        self._session.sharing = self
         self.step = step
         self.common = step.common
+        self._last = (overhead.script_time(), step) if isinstance(step, SharedStep) else None
         return step
+
+    @property
+    def stays_alone(self) -> bool:
+        """Whether the agent has told the script to train the next step by itself too."""
+        return self._standing.stays_alone
+
+    def _end_previous(self) -> None:
+        if isinstance(self.step, SharedStep):
+            self._standing.abandon(self.step.answer)
+            self._standing.keep_copy(self.step.answer)
+        if self._upload:  # the script may have caught an error in the last step
+            self._upload.release()
+        if self._comparison:
+            self._comparison.begin_step()
+
+    def _choose(self, batch: Batch, whole: bool) -> Step:
+        session, clock = self._session, self._session.clock
+        is_attached = self._mesh.connection.attached and not session.stopped and not clock.reading.finished
+        copy = self._standing.copy_for(clock.origin + batch.number)
+        if not self.offers or not (clock.skips or clock.lacks_total) or clock.unit.run:
+            self.close()
+            return Step(batch, common=False, offered=False)
+        if not is_attached:
+            self.close()
+            return Step(batch, common=self.common)
+        if whole and not copy:
+            self._standing.diverge()
+            session.generators.seed(self._seed(batch))
+            return Step(batch, common=True)
+        if self._standing.stays_alone:
+            self._standing.step_alone()
+            return Step(batch, common=True)
+        return self._offer(batch, copy)
 
     def _seed(self, batch: Batch) -> str:
         return f"{self.order.key} {self._session.clock.origin + batch.number}"
 
-    def _offer(self, batch: Batch) -> Step:
-        if self._upload is None or self._upload.vector.parts != batch.layout.parts:
-            vector = Vector(self._holders, self.replica.buffers(), batch.layout.parts)
-            self._upload = Upload(vector, self._channel, may_overlap=self._mesh.ranks == 1)
-        answer = self._copy or self._ask(batch, self._upload.vector, self._continues)
-        if answer["action"] == "describe":
-            self._continues = False
-            answer = self._ask(batch, self._upload.vector, probes=True)
-        self._continues = answer["action"] not in ("whole", "alone")
-        if answer.get("own_data") and self._session.coverage is not None:
+    def _offer(self, batch: Batch, copy: Instruction | None) -> Step:
+        upload = self._upload_for(batch.layout.parts)
+        answer = copy or self._ask(batch, upload.channel, probes=self._standing.state is not State.OWN)
+        if answer.action is Action.DESCRIBE:
+            self._standing.follow(answer)
+            answer = self._ask(batch, upload.channel, probes=True)
+        self._standing.follow(answer)
+        if answer.own_data and self._session.coverage is not None:
             self._session.coverage.separate()
-        channel = self._channel
-        if answer["action"] == "alone" and verification.compares():
-            channel, answer = Unshared(), Unshared.task(batch.layout.parts)
-        elif not self._continues:
-            return Step(batch, common=answer["action"] == "alone")
-        step = SharedStep(batch, self._session, channel, self.replica, self._upload, self.averaged)
+        if answer.action is Action.ALONE and verification.compares():
+            unshared = Unshared("", upload.vector)
+            upload, answer = Upload(unshared), unshared.task()
+        elif self._standing.state is State.OWN:
+            return Step(batch, common=answer.action is Action.ALONE)
+        step = SharedStep(batch, self._session, self.replica, upload, self.averaged)
         step.begin(answer, self._seed(batch))
         return step
 
-    def _ask(self, batch: Batch, vector: Vector, probes: bool) -> dict[str, Any]:
+    def _upload_for(self, parts: int) -> Upload:
+        if self._upload is None or self._upload.vector.parts != parts:
+            if self._upload is not None:
+                self._upload.channel.close()
+            is_group = self._mesh.ranks > 1
+            vector = Vector(self._holders, self.replica.buffers(), parts)
+            channel = (ranks.Relay if is_group else Channel)(self._session.address, vector)
+            self._upload = Upload(channel, may_overlap=not is_group)
+        return self._upload
+
+    def _ask(self, batch: Batch, channel: Channel, probes: bool) -> Instruction:
         """Without a probe, the answer is no sum, and nothing waits for a device."""
-        clock = self._session.clock
+        clock, vector = self._session.clock, channel.vector
         course = {"total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
         min_bits = codes.EXACT if verification.compares() else self.replica.min_bits()
         coding = {"size": vector.size, "coded": vector.gradients.size, "min_bits": min_bits}
@@ -185,16 +210,26 @@ class Sharing:
             "step": clock.origin + batch.number,
             "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
             "depth": self.replica.counts.depth,
-            "copies": self._channel.take_copies(),
+            "copies": overhead.take_copies(),
         }
         if probes:
-            this_pass, data = self.describe(batch)
+            with overhead.except_for():  # one machine reads the batch too, and runs the optimizer's kernels
+                this_pass, data = self.describe(batch)
+                fields["sizes"] = self.sizes(batch)
+                wait_for(local(self.replica.parameters[0]))
             fields["probe"] = {**self.replica.probe(), "data": data, "pass": this_pass}
-            fields["sizes"] = self.sizes(batch)
-        if probes and not self._continues:
+            fields["own"] = self._own_time()
+        if probes and self._standing.state is State.OWN:
             fields["origin"] = self.replica.checksum() << 32 | self.order.key | 1
         with self._session.slowdown.waiting(), verification.exchanging():
-            return self._channel.ask("begin", b"", vector.memory if probes else None, **fields)
+            return channel.begin(**fields)
+
+    def _own_time(self) -> int:
+        """Return what the script itself has needed for the last step besides its passes, or 0 if that is unknown."""
+        if self._last is None:
+            return 0
+        began, step = self._last
+        return max(round((overhead.script_time() - began - step.worked) * slowdown.factor()), 1)
 
     def _describe(self, batch: Batch) -> tuple[int, list[float]]:
         this_pass = zlib.crc32(f"{self.order.key} {self._session.clock.origin} {batch.epoch}".encode())
@@ -204,18 +239,15 @@ class Sharing:
         """Give or take the state after a step. The ranks of a group must call this together, before their turn."""
         self.before_optimizer()
         step = self.step
-        if self._has_exchanged or step is None or not step.offered:
+        if step is None or step.has_exchanged or not step.offered:
             return
-        self._has_exchanged = True
+        step.has_exchanged = True
         self.replica.counts.depth += 1
         if isinstance(step, SharedStep):
             if any(ranks.gather(step.changes_frozen)):
                 self.decline("its micro-batches change frozen parameters; update a teacher after the optimizer's step")
-            self._continues = "head" in step.answer and self._pass_state(step.answer)
-
-    def _keep_copy(self) -> None:
-        if isinstance(self.step, SharedStep) and self.step.loads:
-            self._copy = self.step.answer
+            self._standing.complete(step.answer)
+            self._pass_state(step.answer)
 
     # The session calls these.
 
@@ -237,44 +269,43 @@ class Sharing:
     def before_turn(self) -> dict[str, Any]:
         """End the step, and return fields for the message."""
         self.exchange_state()
-        self._keep_copy()
         step, self.step = self.step, None
+        if isinstance(step, SharedStep):
+            self._standing.keep_copy(step.answer)
         if step is None and self._session.clock.stride:  # the script has trained on something else
-            self.common = self._continues = False
+            self.common = False
+            self._standing.diverge()
         if step is None or not step.offered:
             return {}
         counts = self.replica.counts
         position = self._session.clock.origin + step.batch.number + 1 if step.common else 0
         if isinstance(step, SharedStep):
             position = 0
-            if self._continues:
-                position = step.answer["head"]["step"]
-                counts.depth = step.answer["head"]["depth"]
+            if self._standing.state is State.COMMON:
+                position, counts.depth = step.answer.head
         if not self.offers:
             self.close()
             return {}
         return {"batch": {**step.batch.layout._asdict(), "sums": True, "position": position, "missed": counts.missed}}
 
-    def _pass_state(self, answer: dict[str, Any]) -> bool:
+    def _pass_state(self, answer: Instruction) -> None:
         try:
-            if answer.get("give"):
-                self._channel.tell("give", portable.encode(self.replica.state()))
-            elif answer["action"] == "load":
-                self.replica.load(portable.decode(answer["state"]))
+            if answer.give and self._upload:
+                self._upload.channel.tell("give", portable.encode(self.replica.state()))
+            elif answer.action is Action.LOAD:
+                self.replica.load(portable.decode(answer.state))
                 self._session.watch.mark()
         except Exception as error:  # noqa: BLE001 (each optimizer has its own)
             self.decline(f"the optimizer's state cannot pass between peers, because {str(error)[:200]}")
-            return False
-        return True
+            self._standing.diverge()
 
     def after_change(self) -> None:
         """Take note that the agent has changed the parameters."""
-        self._continues = False
-        self._copy = None
+        self._standing.reset()
 
     def close(self) -> None:
         """Take this peer out of the coming sums, until the next step begins."""
         self.after_change()
         if self._upload:
             self._upload.release()
-        self._channel.close()
+            self._upload.channel.close()

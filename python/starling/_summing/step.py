@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from statistics import fmean
@@ -13,11 +12,14 @@ import torch
 
 from .._checks.watch import local
 from .._clock import slowdown
+from .._clock.overhead import overhead
+from .._devices.host import fetch
+from .._devices.transfers import clone_all, wait_for
 from .._session import verification
 from .._session.session import Session
 from . import comparison, ranks
-from .channel import Channel
 from .holders import Holders
+from .instruction import WHOLE, Action, Instruction
 from .replica import Replica
 from .upload import Upload
 
@@ -80,12 +82,12 @@ def pieces_of(batch: Batch, first: int, count: int) -> list[Piece]:
     return [Piece(i, parts, grain) for i, parts in cuts if parts]
 
 
-def _task_of(batch: Batch, answer: dict[str, Any]) -> list[Piece]:
+def _task_of(batch: Batch, answer: Instruction) -> list[Piece]:
     """Return the pieces that an instruction asks for."""
-    if "calls" not in answer:
-        return pieces_of(batch, **answer["task"])
-    grain, trims = batch.layout.grain, answer.get("trims", False)
-    pieces = (Piece(rows[0] // grain, sorted(row % grain for row in rows), grain, trims) for rows in answer["calls"])
+    if answer.calls is None:
+        return pieces_of(batch, answer.task.start, len(answer.task))
+    grain, trims = batch.layout.grain, answer.trims
+    pieces = (Piece(rows[0] // grain, sorted(row % grain for row in rows), grain, trims) for rows in answer.calls)
     return [piece for piece in pieces if piece.number < batch.length]
 
 
@@ -100,6 +102,7 @@ class Step:
         self.batch = batch
         self.common = common  # the batch is the script's own, and not one in this peer's order
         self.offered = offered
+        self.has_exchanged = False  # the state, after the optimizer's step
         self.task = pieces_of(batch, 0, batch.layout.parts)
 
     def pieces(self, prepare: Callable[[list[Piece]], None]) -> Iterator[Piece]:
@@ -138,7 +141,6 @@ class SharedStep(Step):
         self,
         batch: Batch,
         session: Session,
-        channel: Channel,
         replica: Replica,
         upload: Upload,
         averaged: Holders | None,
@@ -146,23 +148,24 @@ class SharedStep(Step):
         """With averaged, each rank of a group trains every piece, with samples of its own."""
         super().__init__(batch, common=True)
         self._session = session
-        self._channel = channel
+        self._channel = upload.channel
         self._replica = replica
         self._upload = upload
         self._vector = upload.vector
         self._averaged = averaged
         self._parameters = averaged.parameters if averaged else self._vector.parameters  # that a task differentiates
         self._earlier = [p.grad for p in self._parameters]  # they count once, with the batch's first part
-        self._buffers = [b.clone() for b in replica.buffers()]
-        self._began: float | None = None
-        self._work = 0.0
+        self._buffers = clone_all(replica.buffers())
+        self._began: int | None = None  # times are those of Overhead.script_time
+        self._work = 0  # of the current task
+        self.worked = 0  # of all tasks
         self._share: float | None = None
         self._noise = comparison.Noise(session.generators)
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
         self._frozen_pairs: list[tuple[Any, Any]] = []  # such samples before and after each piece
         self.changes_frozen = False  # a piece has done so, and the other peers will not learn of it
         self.lacks_parts = False  # the sum does not cover the batch
-        self.answer: dict[str, Any] = {}  # the agent's last instruction
+        self.answer = WHOLE  # the agent's last instruction
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
@@ -170,12 +173,12 @@ class SharedStep(Step):
     @property
     def loads(self) -> bool:
         """Whether the agent has told this peer to take the state of another in place of the step."""
-        return bool(self.answer["action"] == "load")
+        return self.answer.action is Action.LOAD
 
-    def begin(self, answer: dict[str, Any], seed: str) -> None:
+    def begin(self, answer: Instruction, seed: str) -> None:
         """Carry out the first instruction. seed is the same at all peers."""
         self._seed = seed
-        if answer["action"] != "train":
+        if answer.action is not Action.TRAIN:
             self._begin_task([])
         self._follow(answer, must_train=self.batch.layout.eager)
 
@@ -187,37 +190,45 @@ class SharedStep(Step):
         self._noise.begin()
 
     def begin_work(self, *pieces: Piece) -> None:
-        self.seed(pieces[0])
-        if self._left:  # or else the loop only needs something to do, and the result is discarded
-            self._left -= len(pieces)
-            self._parts += sum(len(piece.parts) for piece in pieces)
-            if not self._left:
-                self._upload.overlap()
-        self._frozen = self._replica.sample_frozen(self.batch.number)
-        if self._averaged:
-            self._averaged.begin()
-        self._began = self._work_clock()
+        with overhead:
+            self.seed(pieces[0])
+            if self._left:  # or else the loop only needs something to do, and the result is discarded
+                self._left -= len(pieces)
+                self._parts += sum(len(piece.parts) for piece in pieces)
+                if not self._left:
+                    self._upload.overlap()
+            self._frozen = self._replica.sample_frozen(self.batch.number)
+            if self._averaged:
+                self._averaged.begin()
+        self._began = overhead.script_time()
 
     def resume_work(self) -> None:
         self._noise.begin()
-        self._began = self._work_clock()
+        self._began = overhead.script_time()
 
     def end_work(self) -> None:
         if self._began is None:
             return
-        if not self._left:  # waits for the device, as the copy of the gradients would
-            local(self._replica.parameters[0]).flatten()[:1].cpu()
-        self._work += self._work_clock() - self._began
-        self._began = None
-        self._noise.end()
-        self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
+        with overhead:
+            if not self._left:  # the copy of the gradients would wait too
+                with overhead.except_for():
+                    wait_for(local(self._replica.parameters[0]))
+                self._upload.pause()
+            self._add_work(overhead.script_time() - self._began)
+            self._began = None
+            self._noise.end()
+            self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
 
     @contextmanager
     def loading(self) -> Iterator[None]:
         """Count the time of reading a piece as work. One machine would need it for every piece."""
-        began = time.perf_counter()
+        began = overhead.script_time()
         yield
-        self._work += time.perf_counter() - began
+        self._add_work(overhead.script_time() - began)
+
+    def defer(self, factor: float) -> None:
+        """Multiply the task's gradients by a factor as they leave, which saves a pass over them."""
+        self._vector.factor = factor
 
     def record(self, piece: Piece, loss: Any) -> None:
         """Add the loss of a piece to those that the peers sum."""
@@ -242,22 +253,23 @@ class SharedStep(Step):
 
     def submit(self, repeats: bool) -> None:
         self.end_work()
-        self._follow(self._send(repeats) if self.answer["action"] == "train" else self.answer)
+        with overhead:
+            self._follow(self._send(repeats) if self.answer.action is Action.TRAIN else self.answer)
 
-    def _work_clock(self) -> float:
-        """Return seconds without those of copying, which one machine would not need."""
-        return time.perf_counter() - self._channel.copies / 1e9
+    def _add_work(self, nanoseconds: int) -> None:
+        self._work += nanoseconds
+        self.worked += nanoseconds
 
     def _place(self, piece: Piece) -> int:
         return piece.number * piece.of + piece.parts[0]
 
-    def _follow(self, answer: dict[str, Any], must_train: bool = False) -> None:
+    def _follow(self, answer: Instruction, must_train: bool = False) -> None:
         self.answer = answer
-        trains = answer["action"] == "train"
+        trains = answer.action is Action.TRAIN
         self.task = []
         if trains:
             self._begin_task(_task_of(self.batch, answer))
-            self._upload.begin(answer["bits"])
+            self._upload.begin(answer.bits)
         if self.task:
             return
         if trains and self.batch.layout.repeats:  # a short batch lacks that range
@@ -275,7 +287,8 @@ class SharedStep(Step):
         self._deviates = False
         self._share = None  # these two follow from deviate
         self._pace = 1.0  # the time that the task would have taken, as a multiple of the work
-        self._work = 0.0
+        self._work = 0
+        self._vector.begin_task()
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
         for p, earlier in zip(self._parameters, self._earlier):
@@ -287,7 +300,7 @@ class SharedStep(Step):
             return self._share
         return (self._parts + self._surplus) / (self.batch.length * self.batch.layout.grain)
 
-    def _send(self, repeats: bool) -> dict[str, Any]:
+    def _send(self, repeats: bool) -> Instruction:
         vector, sections = self._vector, self._vector.sections
         if self._averaged:
             self._average_ranks(self._averaged)
@@ -297,47 +310,42 @@ class SharedStep(Step):
         vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
         self.changes_frozen = not all(torch.equal(*pair) for pair in self._frozen_pairs)
         sections.trained[0] = self._trained()
-        for place, loss in self._losses:
-            sections.losses[place] = float(loss)
-        for i, figure in enumerate(self.tally()):
-            sections.tallies[i] = figure if self._parts else 0
-        with self._channel.copying(), verification.exchanging():
-            rest = self._upload.finish()
+        for (place, _), loss in zip(self._losses, self._loss_values()):
+            sections.losses[place] = loss
+        tallies = self.tally()
+        if self._parts:
+            sections.tallies.numpy()[: len(tallies)] = tallies
+        with verification.exchanging():
+            self._upload.finish()
         # Where no peer can repeat the task, an overflow must reach all scalers.
-        is_suspect = not self._upload.is_finite and (self.batch.layout.repeats or not self._replica.has_scaler())
-        is_timed = self._parts == self.answer["task"]["count"] and not self._left and not self._surplus
-        work = round(1e9 * self._work * self._pace * slowdown.factor()) if is_timed else 0
-        fields = {"work": work, "faulty": is_suspect or self._deviates or self._left > 0, "repeats": repeats}
-        verification.spend("work", self._work * slowdown.factor())
+        overflows = not self.batch.layout.repeats and self._replica.has_scaler()
+        is_faulty = not self._upload.is_finite and not overflows or self._deviates or self._left > 0
+        is_timed = self._parts == len(self.answer.task) and not self._left and not self._surplus
+        work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
+        verification.spend("work", self._work * slowdown.factor() / 1e9)
         with self._session.slowdown.waiting(), verification.exchanging():
-            return self._channel.ask("submit", rest, vector.memory, **fields)
+            return self._channel.submit(work=work, faulty=is_faulty, overflows=overflows, repeats=repeats)
+
+    def _loss_values(self) -> list[float]:
+        return [float(loss) for loss in fetch([loss for _, loss in self._losses])]
 
     def _average_ranks(self, holders: Holders) -> None:
         holders.collect()
-        losses = ranks.gather([float(loss) for _, loss in self._losses])
+        losses = ranks.gather(self._loss_values())
         self._losses = [(place, fmean(each)) for (place, _), *each in zip(self._losses, *losses)]
 
     def _conclude(self) -> None:
         """Give the parameters their gradients. From here on, all peers draw the same random numbers."""
         self._session.generators.seed(self._seed)
         self._earlier = []
-        vector, grain = self._vector, self.batch.layout.grain
-        trained, parts = self._trained(), self.batch.length * grain
-        if self.answer["action"] == "apply":
-            with self._channel.copying(), verification.exchanging():
-                vector.give_sum(self.answer["bits"])
-            vector.give_buffers(self._replica.buffers())
-            trained = float(vector.sections.trained)
-            self.losses = vector.sections.losses[:parts].view(-1, grain).sum(1).tolist()
-            self.tallies = vector.sections.tallies.tolist()
-            missed = max(round(parts * (1 - trained)), 0)
-            self._replica.counts.missed += missed
-            self.lacks_parts = missed > 0
+        vector = self._vector
+        with verification.exchanging():
+            if self.answer.action is Action.APPLY and not self._channel.receive():
+                self.answer = WHOLE
+        if self.answer.action is Action.APPLY:
+            self._take_sum()
         else:
-            for place, loss in self._losses:
-                self.losses[place // grain] += float(loss)
-        if trained > 0 and not math.isclose(trained, 1, rel_tol=ROUNDING):
-            self._rescale(1 / trained)
+            self._keep_own()
         if verification.compares():
             verification.record(self.batch.number, comparison.sketch(vector.parameters))
         if all(p.grad is None for p in vector.parameters) and self._replica.has_scaler():  # it insists on a gradient
@@ -346,8 +354,26 @@ class SharedStep(Step):
         if self._averaged:
             self._averaged.deliver()
 
-    def _rescale(self, factor: float) -> None:
-        self.losses = [loss * factor for loss in self.losses]
-        for p in self._vector.parameters:
-            if p.grad is not None:
-                p.grad.mul_(factor)
+    def _take_sum(self) -> None:
+        vector, grain = self._vector, self.batch.layout.grain
+        vector.complete()
+        vector.give_buffers(self._replica.buffers())
+        trained, parts = float(vector.sums.trained), self.batch.length * grain
+        factor = _to_whole_batch(trained)
+        vector.scale(factor)
+        self.losses = [factor * loss for loss in vector.sums.losses[:parts].view(-1, grain).sum(1).tolist()]
+        self.tallies = vector.sums.tallies.tolist()
+        missed = max(round(parts * (1 - trained)), 0)
+        self._replica.counts.missed += missed
+        self.lacks_parts = missed > 0
+
+    def _keep_own(self) -> None:
+        factor = _to_whole_batch(self._trained())
+        self._vector.keep_own(factor)
+        for (place, _), loss in zip(self._losses, self._loss_values()):
+            self.losses[place // self.batch.layout.grain] += factor * loss
+
+
+def _to_whole_batch(trained: float) -> float:
+    """Return the factor on a gradient that has a share of its batch."""
+    return 1 / trained if trained > 0 and not math.isclose(trained, 1, rel_tol=ROUNDING) else 1

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cached_property
 from typing import Any, NamedTuple
 
 import torch
 
+from .._devices.host import fetch
+from .._devices.transfers import Transfers, copy_all
 from . import codes
 from .gradients import Gradients
 
@@ -26,20 +29,24 @@ class Sections(NamedTuple):
 
 
 class Vector:
-    """Its memory on the host is allocated at its first use."""
+    """It has no memory for the gradients. They leave the parameters a bucket at a time, and their sum replaces them."""
 
     def __init__(self, parameters: list[Any], buffers: list[Any], parts: int) -> None:
         self.parameters = parameters[::-1]  # as a backward pass completes them
         self.gradients = Gradients(self.parameters)
+        self.is_on_host: bool = self.parameters[0].device.type == "cpu"
         self.parts = parts
+        self.factor = 1.0  # that the task's gradients get as they leave
+        self.transfers = Transfers()
         self._buffer_sizes = [b.numel() for b in buffers]
         count = len(parameters)
         self._sizes = Sections(sum(self._buffer_sizes), count, count, len(buffers), parts, 1, TALLIES)
         self.size: int = self.gradients.size + sum(self._sizes)
+        self._replaced = 0  # the first buckets, which have got a sum since the task
 
     @cached_property
     def figures(self) -> Any:
-        """The values of all sections."""
+        """The values of all sections of a task."""
         return torch.zeros(sum(self._sizes), dtype=torch.float32, device="cpu")
 
     @cached_property
@@ -48,41 +55,86 @@ class Vector:
         return Sections(*self.figures.split(list(self._sizes)))
 
     @cached_property
-    def data(self) -> Any:
-        """Room for the vector in any code. A narrow one never touches most of its pages."""
-        return torch.empty(4 * self.size, dtype=torch.int8, device="cpu")
+    def _summed_figures(self) -> Any:
+        return torch.zeros_like(self.figures)
 
-    @property
-    def memory(self) -> Any:
-        """The bytes of data."""
-        return memoryview(self.data.numpy()).cast("B")
+    @cached_property
+    def sums(self) -> Sections:
+        """The sections of the last sum."""
+        return Sections(*self._summed_figures.split(list(self._sizes)))
+
+    def begin_task(self) -> None:
+        """Note that the parameters are about to get gradients of this peer's own."""
+        self.factor = 1.0
+        self._replaced = 0
 
     def begin_figures(self) -> None:
         """Set the figures to zero, except for those that say which parameters have a gradient."""
         self.figures.zero_()
         dense, sparse = self.sections.dense.numpy(), self.sections.sparse.numpy()
         for i, p in enumerate(self.parameters):
-            if p.grad is not None:
-                (sparse if p.grad.is_sparse else dense)[i] = 1
+            if (gradient := p.grad) is not None:
+                (sparse if gradient.is_sparse else dense)[i] = 1
 
-    def give_sum(self, bits: int) -> None:
-        """Set the figures and the parameters' gradients from data."""
-        figures = self.figures.view(torch.int8)
-        figures.copy_(self.data[codes.size_of(self.gradients.size, bits) :][: len(figures)])
-        self.gradients.decode(self.data, bits, self.sections.dense.tolist(), self.sections.sparse.tolist())
+    def pieces(self, bits: int) -> Iterator[tuple[int, int]]:
+        """Yield the first value and the bytes of each argument of take."""
+        limit = self.gradients.limit
+        for first in range(0, self.size, limit):
+            count = min(limit, self.size - first)
+            coded = min(count, max(self.gradients.size - first, 0))
+            yield first, codes.size_of(coded, bits) + 4 * (count - coded)
+
+    def take(self, first: int, data: Any, bits: int) -> None:
+        """Take the next piece of a sum from the host's memory, without waiting for a device. Pieces may be repeated."""
+        gradients, number = self.gradients, first // self.gradients.limit
+        if number < len(gradients.buckets):
+            bucket = gradients.buckets[number]
+            size = codes.size_of(bucket.size, bits)
+            coded, data = data[:size], data[size:]
+            if (device := gradients.device_of(bucket)).type != "cpu":
+                on_host, coded = coded, torch.empty(size, dtype=torch.int8, device=device)
+                self.transfers.write([(coded, on_host)])
+            gradients.scatter(bucket, codes.decode(coded, bits))
+            self._replaced = max(self._replaced, number + 1)
+        if len(data):
+            at = 4 * max(first - gradients.size, 0)
+            self._summed_figures.view(torch.int8)[at : at + len(data)].copy_(data)
+
+    def complete(self) -> None:
+        """End a sum of which take has had all pieces."""
+        self.gradients.restore_kinds(self.sums.dense.tolist(), self.sums.sparse.tolist())
+
+    def keep_own(self, factor: float) -> None:
+        """Scale the task's gradients in a step without a sum. What has arrived of one stands for the whole batch."""
+        factor *= self.factor
+        if self._replaced:
+            for bucket in self.gradients.buckets[self._replaced :]:
+                for view in self.gradients.views(bucket):
+                    view.mul_(factor)
+            self.gradients.restore_kinds(self.sections.dense.tolist(), self.sections.sparse.tolist())
+        else:
+            self.scale(factor)
+
+    def scale(self, factor: float) -> None:
+        """Multiply all gradients."""
+        for p in self.parameters if factor != 1 else ():
+            if p.grad is not None:
+                p.grad.mul_(factor)
 
     def take_buffers(self, buffers: list[Any], before: list[Any], parts: int) -> None:
         """Copy the buffers that a task has changed into the vector, and undo that change."""
-        for i, (now, old, place) in enumerate(zip(buffers, before, self.sections.buffers.split(self._buffer_sizes))):
-            if not torch.equal(now, old):
-                if parts:
-                    place.view(now.shape).copy_(now).mul_(parts)
-                self.sections.changes[i] = parts
-                now.copy_(old)
+        if not buffers:
+            return
+        on_host, places = fetch([*buffers, *before]), self.sections.buffers.split(self._buffer_sizes)
+        changed = [i for i in range(len(buffers)) if not torch.equal(on_host[i], on_host[len(buffers) + i])]
+        for i in changed if parts else ():
+            places[i].view(buffers[i].shape).copy_(on_host[i]).mul_(parts)
+            self.sections.changes[i] = parts
+        copy_all([buffers[i] for i in changed], [before[i] for i in changed])
 
     def give_buffers(self, buffers: list[Any]) -> None:
         """Give each buffer its mean over the tasks that have changed it."""
-        s = self.sections
-        for buffer, place, parts in zip(buffers, s.buffers.split(self._buffer_sizes), s.changes.tolist()):
-            if parts:
-                buffer.copy_(place.view(buffer.shape) / parts)
+        if not buffers:
+            return
+        each = zip(buffers, self.sums.buffers.split(self._buffer_sizes), self.sums.changes.tolist())
+        self.transfers.write((buffer, place.view(buffer.shape) / parts) for buffer, place, parts in each if parts)

@@ -1,0 +1,60 @@
+"""The agent's answers on the connection for sums. internal/batches/summing/event.go defines them."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Any, NamedTuple
+
+
+class Action(Enum):
+    """What the script does next. All but the first two end the conversation about a step."""
+
+    DESCRIBE = "describe"  # begin again, with a probe
+    TRAIN = "train"  # submit the gradient of a task
+    APPLY = "apply"  # take the step with the sum
+    LOAD = "load"  # take the state of another peer in place of the step
+    ALONE = "alone"  # train all of the script's batch
+    WHOLE = "whole"  # train a batch in this peer's own order or, after a task, use the gradient of that
+
+
+class Head(NamedTuple):
+    """The state after a step."""
+
+    step: int = 0  # on the run's clock
+    depth: int = 0  # the steps that the optimizers' state has been through
+
+
+class Instruction(NamedTuple):
+    """One answer."""
+
+    action: Action
+    bits: int = 0  # of the vector to submit, or of the sum
+    task: range = range(0)  # parts of the batch
+    calls: list[list[int]] | None = None  # the rows of each forward pass; they replace task, but are as many
+    trims: bool = False  # the calls drop their padding
+    head: Head = Head()
+    give: bool = False  # another peer needs the state after the step
+    own_data: bool = False  # the same index may mean another sample at other peers
+    steps: int = 1  # that the script trains alone before it asks again
+    state: Any = b""  # to load
+
+    @staticmethod
+    def parse(body: dict[str, Any], state: Any = b"") -> Instruction:
+        """Return the instruction in a message."""
+        task, head = body.get("task", {}), body.get("head", {})
+        first = task.get("first", 0)
+        return Instruction(
+            Action(body["action"]),
+            task=range(first, first + task.get("count", 0)),
+            head=Head(head.get("step", 0), head.get("depth", 0)),
+            state=state,
+            **{name: body[name] for name in ("bits", "calls", "trims", "give", "own_data", "steps") if name in body},
+        )
+
+    @property
+    def has_head(self) -> bool:
+        """Whether the step leads to a state that the peers have in common."""
+        return self.action in (Action.APPLY, Action.LOAD)
+
+
+WHOLE = Instruction(Action.WHOLE)
