@@ -95,7 +95,7 @@ func (l *loop) describeSharing(r *worker.Result) {
 	}
 	last, whole := l.hub.LastStep()
 	if last.Division.Shared() {
-		r.Course.Work = whole
+		r.Course.Work = whole.Times(float64(r.Steps))
 	}
 	l.report.Sharing(last)
 }

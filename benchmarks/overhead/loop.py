@@ -53,7 +53,7 @@ class Sleeper(nn.Module):
 
 def train(model: nn.Module, steps: int) -> list[float]:
     """Return the time at which each step has ended."""
-    optimizer = torch.optim.SGD(model.parameters(), lr=0.001)
+    optimizer = torch.optim.SGD(model.parameters(), lr=1e-6)  # a usual rate would diverge within 1,000 steps
     data = TensorDataset(torch.rand(steps * BATCH, 4))
     if "TORCHELASTIC_RUN_ID" in os.environ:
         torch.distributed.init_process_group("gloo")

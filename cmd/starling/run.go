@@ -177,7 +177,7 @@ func notStarted(err error) error {
 // alwaysShare is the setting with which peers share their batches whatever that costs.
 const alwaysShare = "train.batches=shared"
 
-// declareLoss applies --loss. Such a loop cannot skip steps, so whole batches would never finish sooner.
+// declareLoss applies --loss.
 func (r *runFlags) declareLoss() error {
 	s := &r.settings
 	switch {
@@ -189,7 +189,6 @@ func (r *runFlags) declareLoss() error {
 		return usage("--loss attaches to the script's loop: leave out --no-attach")
 	}
 	s.Env = append(s.Env, host.LossVariable+"="+r.loss)
-	s.Set = append([]string{alwaysShare}, s.Set...)
 	return nil
 }
 

@@ -20,7 +20,7 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 		"a second to send":  {4e6, 8, equal(4, 2.13e6), 2, 8.0 / 3},
 		"slow links":        {4e6, 8, equal(4, 3e5), 0, 0},
 		"few micro-batches": {5e5, 2, equal(4, 0), 0, 0},
-		"a large model":     {1e8, 8, equal(4, 0), 2, 8 / 2.8},
+		"a large model":     {1e8, 8, equal(4, 0), 2, 8 / 2.1},
 		"and slow links":    {1e8, 8, equal(4, 1e7), 0, 0},
 	} {
 		job := Job{Params: c.params, Steps: 1000, MicroBatches: c.microBatches, Machines: c.machines}

@@ -47,6 +47,8 @@ type Config struct {
 	Sharing bool
 	// Sums, if set, serves the connection on which a trainer submits gradients, until that ends.
 	Sums func(io.Reader, io.Writer)
+	// SkipsTurns lets a trainer report several shared steps in one turn, because the run ends at no step of its own.
+	SkipsTurns bool
 }
 
 // Listener listens on a Unix socket, and accepts one trainer at a time.
@@ -255,6 +257,7 @@ func (l *Listener) welcome(t *Trainer) error {
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	welcome.Sharing = l.config.Sharing
 	welcome.Sums = l.config.Sums != nil
+	welcome.SkipsTurns = l.config.SkipsTurns
 	welcome.Reader = t.hello.Reader
 	if t.slot != nil {
 		welcome.Bytes, welcome.Offsets = t.slot.size, nil

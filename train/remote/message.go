@@ -85,6 +85,8 @@ type Message struct {
 	Sums    bool  `json:"sums,omitempty"`    // welcome: see Config.Sums
 	Batch   Batch `json:"batch,omitzero"`    // step: see Step
 
+	SkipsTurns bool `json:"skips_turns,omitempty"` // welcome: see Config.SkipsTurns
+
 	Limit Limit `json:"limit,omitzero"` // step: see Step
 	Epoch Epoch `json:"epoch,omitzero"`
 

@@ -67,6 +67,8 @@ type Trainer struct {
 	Overlap float64
 	// Had is the number of its parts in the last step, if it pays to keep them.
 	Had int
+	// Coding is the time in which it codes and copies the vectors of a step, on its own device. It is no part of Fixed.
+	Coding protocol.Duration
 }
 
 const (

@@ -111,7 +111,7 @@ func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 }
 
 func TestASlowerLinkGetsFewerBits(t *testing.T) {
-	for mbit, want := range map[float64]gradient.Bits{10_000: 32, 5000: 16, 200: 8, 40: 4} {
+	for mbit, want := range map[float64]gradient.Bits{10_000: 32, 2000: 16, 200: 8, 40: 4} {
 		s := randomStep(1, 4, 2, 4, 0.1)
 		s.Gradient = gradient.Shape{Size: 5 << 20, Coded: 5 << 20}
 		for i := range s.Peers {

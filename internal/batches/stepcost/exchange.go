@@ -9,11 +9,10 @@ import (
 )
 
 const (
-	// These give Choice.Copies in seconds. They are about half of the processor time that benchmarks.typical reports,
-	// because the rest overlaps with the backward pass or with the transfer.
-	valueCost, byteCost = 4e-9, 4e-9
-	// rootCost is what the square roots of gradient.Squares add for each value, as timed on a CPU.
-	rootCost = 6e-9
+	// valueCost stands for a Trainer.Coding that has not been measured, in seconds for each value.
+	valueCost = 1e-9
+	// agentRate is the bytes per second that an agent can send while it receives as many, with their encryption.
+	agentRate = 8e8
 	// forever bounds the seconds of a transfer.
 	forever = 1e6
 )
@@ -48,7 +47,7 @@ func (s Step) exchange(d Division, rates []float64, bits gradient.Bits) Choice {
 func (s Step) shortest(d Division, bits gradient.Bits, owners []func(i int) bool) Choice {
 	var all []Choice
 	for _, sums := range owners {
-		c := Choice{Division: d, Bits: bits, Copies: s.copies(bits)}
+		c := Choice{Division: d, Bits: bits, Copies: s.copies()}
 		for i := range s.Peers {
 			c.Sums = append(c.Sums, sums(i))
 		}
@@ -60,13 +59,12 @@ func (s Step) shortest(d Division, bits gradient.Bits, owners []func(i int) bool
 	return slices.MinFunc(all, byTime)
 }
 
-func (s Step) copies(bits gradient.Bits) protocol.Duration {
-	perValue := valueCost
-	if bits == gradient.Squares {
-		perValue += rootCost
+func (s Step) copies() protocol.Duration {
+	var slowest protocol.Duration
+	for _, p := range s.Peers {
+		slowest = max(slowest, p.Coding)
 	}
-	size, bytes := float64(s.Gradient.Size), float64(s.Gradient.Bytes(bits))
-	return protocol.Second.Times(float64(perValue*size) + float64(byteCost*bytes))
+	return cmp.Or(slowest, protocol.Second.Times(valueCost*float64(s.Gradient.Size)))
 }
 
 // withoutOverlap is for a code that is wider than necessary. That must be cheap even if it is not hidden, because its
@@ -109,10 +107,7 @@ func (s Step) transferOf(c Choice) protocol.Duration {
 }
 
 func transfer(bytes, rate float64) protocol.Duration {
-	if rate == 0 {
-		return 0
-	}
-	return protocol.Second.Times(min(bytes/rate, forever))
+	return protocol.Second.Times(min(bytes/min(cmp.Or(rate, agentRate), agentRate), forever))
 }
 
 func oneIf(holds bool) float64 {

@@ -120,7 +120,6 @@ func (m *Machine) assign(l *link, r Range) {
 func (m *Machine) nextLayout(members []*link) protocol.Layout {
 	layout, _ := m.commonLayout()
 	isTimed := slices.ContainsFunc(members, func(l *link) bool { return l.Whole > 0 })
-	isForced := m.config.Forced && layout.MicroBatches < len(members)
-	layout.Splits = layout.Splits && (isTimed || isForced)
+	layout.Splits = layout.Splits && isTimed
 	return layout
 }

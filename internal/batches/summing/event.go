@@ -58,6 +58,8 @@ type Begin struct {
 	Sizes *stepcost.Sizes `json:"sizes"`
 	// Copies is the time in which it has coded and copied vectors since its last Begin.
 	Copies protocol.Duration `json:"copies"`
+	// Own is the time that its last step has taken besides its passes, without all that sharing adds. It may be 0.
+	Own protocol.Duration `json:"own"`
 }
 
 // Part delivers the next bytes of a task's vector before Submit. There is no answer.
@@ -101,7 +103,7 @@ const (
 	Train    Action = "train"    // submit the gradient of Task
 	Apply    Action = "apply"    // take the step with Sum
 	Load     Action = "load"     // replace the state by State, and continue at Head
-	Alone    Action = "alone"    // train the script's batch, because there is no other peer
+	Alone    Action = "alone"    // train the script's batch, by itself
 	Whole    Action = "whole"    // train a batch in this peer's own order or, after a Submit, use that gradient
 )
 
@@ -111,6 +113,7 @@ type Instruction struct {
 	Task    Range  `json:"task,omitzero"`
 	Head    Head   `json:"head,omitzero"`      // after the step
 	Give    bool   `json:"give,omitempty"`     // another peer needs the state after the step
+	Steps   uint64 `json:"steps,omitempty"`    // Alone: it may train that many before it begins again
 	OwnData bool   `json:"own_data,omitempty"` // Whole: the same index may mean another sample at other peers
 
 	Bits gradient.Bits `json:"bits,omitempty"` // of the vector to submit, or of Sum

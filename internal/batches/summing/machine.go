@@ -185,6 +185,9 @@ func (m *Machine) setView(v View) {
 	if len(v.Peers) < len(m.view.Peers) { // the peer with the slow link may have left
 		m.verdict = verdict{}
 	}
+	if len(v.Peers) > 0 && !slices.Equal(v.Peers, m.view.Peers) {
+		m.endSolo()
+	}
 	m.view = v
 	m.listLinks()
 }

@@ -125,6 +125,7 @@ type Plan struct {
 	Exempt   []ID          `json:",omitempty"` // those that sum no slice although they have a term
 	Helpers  []ID          `json:",omitempty"` // those that sum one although they have no term
 	Bits     gradient.Bits // of the sum, and of the gradients that have yet to begin
+	Solo     Solo          `json:",omitzero"` // only in an Entry
 }
 
 func (p *Plan) equal(other *Plan) bool {
@@ -144,7 +145,7 @@ func (p *Plan) within(parts int) bool {
 	return p.Unit > 0 && p.Unit <= parts && len(p.Members) <= MaxPeers && max(len(p.Tasks), len(p.Terms)) <= maxTasks &&
 		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside) && isOrder &&
 		len(p.Order) <= stepcost.MaxSizedRows && len(p.Editions) == len(p.Members) &&
-		len(p.Exempt)+len(p.Helpers) <= MaxPeers && p.Bits.Valid()
+		len(p.Exempt)+len(p.Helpers) <= MaxPeers && p.Bits.Valid() && p.Solo.valid()
 }
 
 // Entry describes a sum in the log.
@@ -181,6 +182,8 @@ type Speed struct {
 	CallShare float64           // see stepcost.Trainer
 	Overlap   float64           // likewise
 	Whole     protocol.Duration // like Cost.Work, but known to hold for whole micro-batches; 0: not yet
+	Coding    protocol.Duration `json:",omitempty"` // see stepcost.Trainer
+	Own       protocol.Duration `json:",omitempty"` // the part of Cost.Fixed that one machine has too; 0: unknown
 }
 
 // Rate is what a peer receives from another in a second.
@@ -200,11 +203,12 @@ type Contact struct {
 
 // Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
 type Status struct {
-	Links    *[]ID         // that are up and in its view
-	Obstacle string        `json:",omitempty"` // why no peer may share batches
-	MinBits  gradient.Bits `json:",omitempty"` // see Config
-	Rates    *[]Rate       `json:",omitempty"`
-	Contact  Contact       `json:",omitzero"` // the only field that differs between its links
+	Links     *[]ID         // that are up and in its view
+	Obstacle  string        `json:",omitempty"` // why no peer may share batches
+	MinBits   gradient.Bits `json:",omitempty"` // see Config
+	WantsSolo string        `json:",omitempty"` // why it asks the leader for a Solo
+	Rates     *[]Rate       `json:",omitempty"`
+	Contact   Contact       `json:",omitzero"` // the only field that differs between its links
 
 	Head Head    // of its log
 	Last *Entry  `json:",omitempty"` // that has led to Head
@@ -238,9 +242,11 @@ func (s Status) valid() bool {
 	hasShares := s.CallShare >= 0 && s.CallShare <= maxCallShare && s.Overlap >= 0 && s.Overlap <= 1
 	hasCosts := hasShares && s.Sizes.Valid(parts) && s.Usage.valid() &&
 		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid()) && inTime(s.Contact.Within)
-	return hasOffer && hasCosts && s.Phase >= Absent && s.Phase <= Working && isText(s.Obstacle) &&
+	hasTimes := inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && inTime(s.Coding) && inTime(s.Own)
+	hasTexts := isText(s.Obstacle) && isText(s.WantsSolo)
+	return hasOffer && hasCosts && hasTimes && hasTexts && s.Phase >= Absent && s.Phase <= Working &&
 		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
-		inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && (s.Phase != Working || s.Doing.within(parts)) &&
+		(s.Phase != Working || s.Doing.within(parts)) &&
 		len(items(s.Results)) <= maxTasks && !slices.ContainsFunc(items(s.Results), malformed)
 }
 
@@ -260,16 +266,19 @@ func (s *Status) minBits() gradient.Bits {
 	return max(s.MinBits, cmp.Or(s.Offer.MinBits, gradient.Levels))
 }
 
+// wholeStep returns the time of a step of the script alone, or 0.
 func (s *Status) wholeStep() protocol.Duration {
 	if s.Cost.Work == 0 {
 		return 0
 	}
-	return s.Cost.Fixed + cmp.Or(s.Whole, s.Cost.Work)
+	return cmp.Or(s.Own, s.Cost.Fixed) + cmp.Or(s.Whole, s.Cost.Work)
 }
 
 func (s *Status) trainer() stepcost.Trainer {
 	share := cmp.Or(s.CallShare, stepcost.UsualCallShare)
-	return stepcost.Trainer{Cost: s.Cost, MicroBatches: s.Offer.MicroBatches, CallShare: share, Overlap: s.Overlap}
+	return stepcost.Trainer{
+		Cost: s.Cost, MicroBatches: s.Offer.MicroBatches, CallShare: share, Overlap: s.Overlap, Coding: s.Coding,
+	}
 }
 
 func items[T any](list *[]T) []T {

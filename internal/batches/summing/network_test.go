@@ -305,6 +305,14 @@ func (n *network) obey(p *testPeer, i Instruction) {
 	case Load:
 		_, _ = binary.Decode(i.State, binary.LittleEndian, p.counts) // the test compares them
 		p.offset = 0
+	case Alone:
+		if i.Steps > 0 {
+			n.trainAlone(p)
+		}
+		return
+	case Describe:
+		n.begin(p, 1)
+		return
 	default:
 		return
 	}

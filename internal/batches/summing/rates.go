@@ -58,7 +58,7 @@ func (m *Machine) timeArrival(l *link, bytes int, more bool) {
 	perStep := 2 * float64(m.self.Offer.Bytes(m.minBits())) / float64(len(m.group))
 	whole := float64(m.fastestStep()) / float64(protocol.Second)
 	if s.total-s.longest > patience && whole > 0 && perStep/s.rate() > whole && !m.config.Forced {
-		m.pause("a link is too slow to carry the gradient of each step")
+		m.giveUp("a link is too slow to carry the gradient of each step")
 	}
 }
 

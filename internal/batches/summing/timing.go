@@ -14,6 +14,8 @@ type timing struct {
 	tasks     []timedTask
 	recent    int                 // the number of last tasks that show the trainer's current speed
 	fixed     []protocol.Duration // see protocol.Cost
+	coding    []protocol.Duration // see Speed
+	own       []protocol.Duration // likewise
 	whole     []timedTask         // of whole micro-batches
 	next      []timedTask         // the first tasks after the last of those; see slowdown
 	callShare float64             // see stepcost.Trainer; 0: not measured
@@ -42,8 +44,12 @@ const (
 	maxCallShare, betterFit = 0.95, 0.9
 )
 
-func (t *timing) beginStep(now protocol.Time) {
-	t.fixed = push(t.fixed, min(t.overhead+now.Sub(t.instructed), maxTime), timeWindow)
+func (t *timing) beginStep(now protocol.Time, b Begin) {
+	besidesWork := min(t.overhead+now.Sub(t.instructed), maxTime)
+	coding := min(max(b.Copies, 0), besidesWork)
+	t.fixed = push(t.fixed, besidesWork-coding, timeWindow)
+	t.coding = push(t.coding, coding, timeWindow)
+	t.own = push(t.own, min(max(b.Own, 0), besidesWork), timeWindow)
 	t.overhead = 0
 }
 
@@ -162,6 +168,8 @@ func (t *timing) speed(o Offer) Speed {
 	s.Cost.Work = t.medianWork(t.recentTasks(), o)
 	if len(t.fixed) > 1 {
 		s.Cost.Fixed = median(t.fixed)
+		s.Coding = median(t.coding)
+		s.Own = median(t.own)
 	}
 	switch {
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time

@@ -17,10 +17,16 @@ type trainer struct {
 	applied   gradient.Bits // the code of its last sum
 	usage     Usage         // including the current step
 	timing    timing
+	solo      solo
 }
 
 func (m *Machine) handleBegin(b Begin) {
 	s, t := m.self, &m.trainer
+	if m.continuesSolo(b) { // its status stays the same
+		t.asks = true
+		return
+	}
+	m.judgeGain(b)
 	continues := s.Phase == Between && s.At.Chain != 0 && b.Probe != nil && b.Origin == 0 && b.Step == s.At.Step &&
 		b.Offer.Shape == s.Offer.Shape
 	if b.Offer.Shape != s.Offer.Shape {
@@ -40,7 +46,8 @@ func (m *Machine) handleBegin(b Begin) {
 		s.Speed = t.timing.speed(s.Offer)
 	}
 	if continues {
-		t.timing.beginStep(m.now)
+		t.timing.beginStep(m.now, b)
+		m.checkFull() // a solo may have ended before its first step
 	} else {
 		s.At = Head{Step: b.Step, Depth: b.Depth}
 		if b.Probe != nil && b.Origin != 0 {
@@ -72,6 +79,7 @@ func (m *Machine) endStep(at Head) {
 	if len(m.trainer.gradients) > 0 && at.Step <= s.At.Step { // it may train the same ranges again
 		s.Edition++
 	}
+	m.endSolo()
 	s.At = at
 	s.Phase = Between
 	s.Doing = Range{}
@@ -93,6 +101,8 @@ func (m *Machine) suspend(obstacle string) {
 		return
 	}
 	if m.self.Head.Chain != 0 {
+		m.verdict.gain = gainTrial{began: m.now, step: m.self.Head.Step, whole: m.fastestStep()}
+		m.self.WantsSolo = ""
 		m.restartLog(Head{})
 		m.dropChunks()
 		m.dropSamples()
@@ -133,6 +143,8 @@ func (m *Machine) answerTrainer() bool {
 	}
 	task, plan := m.nextTask()
 	switch next := m.log.after(t.next); {
+	case t.solo != solo{}:
+		m.instructSolo()
 	case len(m.view.Peers) == 0 && s.At == s.Head && s.Results == nil:
 		m.endStep(Head{Step: s.At.Step, Depth: s.At.Depth})
 		m.restartLog(s.At)
@@ -168,6 +180,7 @@ func (m *Machine) apply(r record) {
 		}
 	}
 	m.accountStep(&r.Plan)
+	m.beginSolo(r.Plan.Solo)
 	gives := m.find(m.awaitsCopy) != nil && m.isFinite(r)
 	m.instruct(Instruction{
 		Action: Apply, Head: r.head(), Give: gives, Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum,

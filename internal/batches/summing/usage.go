@@ -37,13 +37,14 @@ func (u Usage) valid() bool {
 // Report describes the shared steps for the user.
 type Report struct {
 	Division protocol.Division       // of the trainer's last batch
+	Solo     string                  // why each peer trains the script's batches by itself, or ""
 	Bits     gradient.Bits           // of its sum
 	Usage    map[protocol.Peer]Usage // of this peer and its neighbours, if that batch was shared
 }
 
 // Report returns a new report.
 func (m *Machine) Report() Report {
-	r := Report{Division: m.division}
+	r := Report{Division: m.division, Solo: m.trainer.solo.why}
 	if r.Division.Shared() {
 		r.Bits = m.trainer.applied
 		r.Usage = map[protocol.Peer]Usage{}

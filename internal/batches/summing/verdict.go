@@ -1,6 +1,6 @@
 package summing
 
-// This file decides when the peers take whole batches instead, and when they try again.
+// This file decides when the peers stop sharing, whether they then use the gain, and when they try again.
 
 import (
 	"cmp"
@@ -21,7 +21,18 @@ type verdict struct {
 
 	why      string        // the obstacle
 	until    protocol.Time // of the next try
-	failures int
+	failures int           // pauses
+	solos    int
+
+	gain          gainTrial
+	gainIsUseless protocol.Time // until then
+}
+
+// gainTrial is the beginning of some whole batches. It is zero once they have been judged.
+type gainTrial struct {
+	began protocol.Time
+	step  uint64
+	whole protocol.Duration // see fastestStep
 }
 
 const (
@@ -31,6 +42,10 @@ const (
 	// maxAbsence allows a peer one copy of the state, and the time to apply two full logs.
 	maxAbsence = 3 * maxRecords
 	maxDrifts  = 3
+	// judgedSteps is the number of bits in verdict.slow.
+	judgedSteps = 16
+	// maxSlowness is the time of a step, in those of one machine, up to which sharing is worth keeping all peers current.
+	maxSlowness = 1.03
 )
 
 // obstacle returns why the peers take whole batches, or "".
@@ -77,18 +92,58 @@ func (m *Machine) fastestStep() (least protocol.Duration) {
 func (m *Machine) judge(p *Plan) {
 	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
 	m.countAbsence(hasRival, 1)
-	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
-	if m.config.Forced || whole == 0 || m.self.Last == nil || len(p.Members) == 1 {
-		return
+	if !m.config.Forced && m.fastestStep() > 0 && m.self.Last != nil && len(p.Members) > 1 {
+		m.judgeSpeed(p)
 	}
+	p.Solo = m.grantSolo(p)
+}
+
+func (m *Machine) judgeSpeed(p *Plan) {
+	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	took := float64(m.usualTime(p)) / float64(whole)
 	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
+	prefersGain := !pays && m.gainMayPay()
 	v.slow <<= 1
-	if !pays && (!offer.NoGain || took >= 1) {
+	if prefersGain || took > maxSlowness {
 		v.slow |= 1
 	}
-	if bits.OnesCount16(v.slow) > 8 {
+	switch {
+	case bits.OnesCount16(v.slow) <= judgedSteps/2 || v.slow&1 == 0:
+	case !prefersGain && m.canTrainAlone():
+		m.self.WantsSolo = fmt.Sprintf("a shared step took %s, and one machine needs %s",
+			milliseconds(whole.Times(took)), milliseconds(whole))
+	case !pays:
 		m.pause("a shared step was not much shorter than a whole one")
+	}
+}
+
+func milliseconds(d protocol.Duration) string {
+	return fmt.Sprintf("%.1f ms", 1000*float64(d)/float64(protocol.Second))
+}
+
+func (m *Machine) gainMayPay() bool { return !m.self.Offer.NoGain && m.now >= m.verdict.gainIsUseless }
+
+// judgeGain runs when the trainer is about to share again. If whole batches have been slower than one machine, the next
+// ones must wait until the peers have had a solo, or have shared for as long.
+func (m *Machine) judgeGain(b Begin) {
+	v := &m.verdict
+	if b.Origin == 0 || v.gain.whole == 0 {
+		return
+	}
+	took, alone := m.now.Sub(v.gain.began), v.gain.whole.Times(float64(b.Step)-float64(v.gain.step))
+	if took >= minRetry && float64(took) > maxSlowness*float64(alone) {
+		v.gainIsUseless = m.now.Add(backOff(took, v.solos+1))
+		v.failures = 0
+	}
+	v.gain = gainTrial{}
+}
+
+// giveUp stops sharing for a while because of the links.
+func (m *Machine) giveUp(why string) {
+	if m.gainMayPay() || !m.canTrainAlone() {
+		m.pause(why)
+	} else {
+		m.self.WantsSolo = why
 	}
 }
 
@@ -110,11 +165,16 @@ func (m *Machine) usualTime(p *Plan) protocol.Duration {
 	return m.now.Sub(m.round.opened) - max(longest-usual, 0)
 }
 
-// pause stops sharing for a while.
+// pause makes the peers take whole batches for a while.
 func (m *Machine) pause(why string) {
-	failures := m.verdict.failures
-	wait := min(max(retrySteps*m.fastestStep(), minRetry), maxTime) << min(2*failures, maxBackoffs)
-	m.verdict = verdict{why: why, until: m.now.Add(wait), failures: failures + 1}
+	v := m.verdict
+	wait := backOff(max(retrySteps*m.fastestStep(), minRetry), v.failures)
+	m.verdict = verdict{why: why, until: m.now.Add(wait), failures: v.failures + 1, solos: v.solos}
+}
+
+// backOff returns a wait that grows fourfold with each failure.
+func backOff(wait protocol.Duration, failures int) protocol.Duration {
+	return min(wait, maxTime) << min(2*failures, maxBackoffs)
 }
 
 // countAbsence counts the consecutive steps that other peers have taken without this one although its trainer keeps up.
@@ -125,7 +185,7 @@ func (m *Machine) countAbsence(absent bool, steps int) {
 		m.verdict.absence = 0
 	}
 	if m.verdict.absence > maxAbsence && !m.config.Forced {
-		m.pause("a peer's link cannot keep up with the steps")
+		m.giveUp("a peer's link cannot keep up with the steps")
 	}
 }
 

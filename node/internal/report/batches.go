@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/notice"
 )
 
@@ -21,9 +22,12 @@ type divisions struct {
 const steadyBlocks = 4
 
 // printDivision prints how the peers divide a batch when that has changed.
-func (r *Reporter) printDivision(d protocol.Division, bits gradient.Bits) {
-	s := &r.divisions
+func (r *Reporter) printDivision(last summing.Report) {
+	s, d, bits := &r.divisions, last.Division, last.Bits
 	text := describeDivision(d)
+	if last.Solo != "" {
+		text = "the fastest peer trains at its own speed, and the others stand by: " + last.Solo
+	}
 	if d.Peers > 1 && bits != gradient.Exact {
 		text += fmt.Sprintf("; gradients are compressed to %d bits", bits)
 	}
@@ -33,7 +37,8 @@ func (r *Reporter) printDivision(d protocol.Division, bits gradient.Bits) {
 	}
 	s.blocks++
 	beginsSharing := s.said == nil && d.Rows && d.Peers > 1 // that line has no portions, which take time to settle
-	if s.blocks != steadyBlocks && !beginsSharing || s.latest == "" {
+	isDue := s.blocks == steadyBlocks || beginsSharing || last.Solo != ""
+	if !isDue || s.latest == "" {
 		return
 	}
 	if d.Peers != s.peers {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
@@ -17,7 +18,7 @@ func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
 	}}
 	repeat := func(blocks int, d protocol.Division) {
 		for range blocks {
-			r.printDivision(d, gradient.Exact)
+			r.printDivision(summing.Report{Division: d, Bits: gradient.Exact})
 		}
 	}
 	four := protocol.Division{Portion: protocol.Portion{Of: 8}, Peers: 4, Least: 2, Most: 2}

@@ -19,6 +19,7 @@ type usage struct {
 
 	shared, rounded int           // blocks
 	fewestBits      gradient.Bits // of any
+	alone           int           // blocks of a solo
 	averaged        int           // blocks of whole batches that were averaged with other peers
 }
 
@@ -32,7 +33,7 @@ const recentBlocks = 8
 
 // Sharing is called for each block.
 func (r *Reporter) Sharing(last summing.Report) {
-	r.printDivision(last.Division, last.Bits)
+	r.printDivision(last)
 	u := &r.usage
 	u.count(last, len(r.lastMix.Used) > 0)
 	u.recent = append(u.recent[max(len(u.recent)-recentBlocks, 0):], last)
@@ -55,13 +56,17 @@ func (u *usage) count(last summing.Report, hasAveraged bool) {
 		if last.Bits != gradient.Exact {
 			u.rounded++
 		}
-	case last.Division.Obstacle != "" || hasAveraged && !wasShared: // the mix is that of the block before
+	case last.Solo != "":
+		u.alone++
+	case last.Division.Obstacle != "" || hasAveraged && !wasShared && !u.isSolo(): // the mix is that of the block before
 		u.averaged++
 	}
 }
 
 // isShared reports whether the last batch was.
 func (u *usage) isShared() bool { return u.bits() > 0 }
+
+func (u *usage) isSolo() bool { return len(u.recent) > 0 && u.recent[len(u.recent)-1].Solo != "" }
 
 // sharedAll reports whether the peers have shared batches, and have never averaged their models instead.
 func (u *usage) sharedAll() bool { return u.shared > 0 && u.averaged == 0 }
@@ -73,8 +78,8 @@ func (u *usage) bits() gradient.Bits {
 	return u.recent[len(u.recent)-1].Bits
 }
 
-// SharesBatches reports whether the peer has shared its last batch.
-func (r *Reporter) SharesBatches() bool { return r.usage.isShared() }
+// SharesBatches reports whether the peer has shared its last batch, or trained it in a solo.
+func (r *Reporter) SharesBatches() bool { return r.usage.isShared() || r.usage.isSolo() }
 
 // SumBits returns observe.Progress.SumBits.
 func (r *Reporter) SumBits() int { return int(r.usage.bits()) }
@@ -109,6 +114,10 @@ func (u *usage) method() string {
 	case u.rounded > 0:
 		return fmt.Sprintf("compressed: %d of %d sums of gradients had as few as %d bits; train.min_bits=32 makes all exact",
 			u.rounded, u.shared, u.fewestBits)
+	}
+	if u.alone > 0 {
+		return fmt.Sprintf("exact: the peers summed their gradients in float32 for %s, and otherwise each trained alone",
+			counted(u.shared, "step"))
 	}
 	return "exact: the peers summed their gradients in float32"
 }

@@ -25,6 +25,7 @@ class Reading(NamedTuple):
     finished: bool = False  # the clock has reached the total, and the model is final
     sharing: bool = False  # the run's settings let its peers share batches
     sums: bool = False  # the agent sums their gradients
+    skips_turns: bool = False  # it needs no turn after each shared step
 
 
 class Clock:
@@ -167,7 +168,8 @@ class Clock:
 
     def attach(self, welcome: Mapping[str, Any]) -> None:
         """Take the run's settings from the agent's first message."""
-        self.reading = self.reading._replace(**{key: bool(welcome.get(key)) for key in ("clocked", "sharing", "sums")})
+        keys = "clocked", "sharing", "sums", "skips_turns"
+        self.reading = self.reading._replace(**{key: bool(welcome.get(key)) for key in keys})
 
     def adopt(self, reading: Reading, unit: list[Any]) -> None:
         """Take the reading and the exported unit of rank 0, at another rank of a process group."""

@@ -13,6 +13,7 @@ import torch
 
 from .._auto import command
 from .._auto.command import refuse
+from .._clock.overhead import overhead
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around
 from .._session import verification
@@ -110,7 +111,8 @@ class Loop:
             self._turn(steps)
             engine = self._engines.current
             is_scaled = self._scales or engine is not None and engine.fp16_enabled()
-            steps.before_backward(portion, loss, is_loss=getattr(loss, "numel", int)() == 1 and not is_scaled)
+            with overhead:
+                steps.before_backward(portion, loss, is_loss=getattr(loss, "numel", int)() == 1 and not is_scaled)
 
     def _after_backward(self) -> None:
         self._is_in_backward = False
@@ -130,7 +132,8 @@ class Loop:
             return
         self._is_summing = True
         try:
-            steps.sum(ends_pass=this.has_ended)
+            with overhead:
+                steps.sum(ends_pass=this.has_ended)
         finally:
             self._is_summing = False
         self._doubts.note(refusals.MASTERS, not steps.has_had_gradients)
@@ -217,7 +220,7 @@ class Loop:
             "an optimizer trains parameters that the first step did not, and a run has one model, so each peer trains "
             "on alone: to finish sooner, train that model in a command of its own"
         )
-        steps.turn()
+        steps.end()
         steps.mesh.close()
         self._steps = None
         self._is_aside = True
@@ -233,6 +236,6 @@ class Loop:
             if ranks.count() == mesh.ranks:  # or else the script has destroyed its process group
                 self._is_summing = True
                 steps.sum(ends_pass=True)  # batches without an optimizer step have still changed the buffers
-            steps.turn()
+            steps.end()
         elif isinstance(error, (RuntimeError, ValueError, IndexError)) and mesh.steps < refusals.PATIENCE:
             print(FEWER_ROWS, file=sys.stderr)

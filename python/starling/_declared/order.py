@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from .._clock.overhead import overhead
 from .._hooks.fetching import Draw
 from .._session.generators import global_states, set_global_states
 from .._summing import signature
@@ -37,15 +38,17 @@ class Order:
         if self._states is None or self._is_drawing:
             yield
             return
-        own = global_states()
-        set_global_states(self._states)
+        with overhead:
+            own = global_states()
+            set_global_states(self._states)
         self._is_drawing = True
         try:
             yield
         finally:
             self._is_drawing = False
-            self._states = global_states()
-            set_global_states(own)
+            with overhead:
+                self._states = global_states()
+                set_global_states(own)
 
     def note(self, draw: Draw) -> None:
         """Take note of a batch for training."""

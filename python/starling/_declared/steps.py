@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from statistics import fmean
 from typing import Any
@@ -17,6 +18,7 @@ from .course import Course
 from .passes import Portion, portion_of, whole
 
 MAX_PARTS = 4096  # of a step; each needs a value in the vector
+TURN_INTERVAL = 0.1  # seconds; shorter steps have a common turn
 
 
 class Steps:
@@ -44,6 +46,8 @@ class Steps:
         self._deferred = 1.0  # see _weigh
         self._course = Course(optimizers)
         self._number = 0
+        self._unreported = 0  # steps since the last turn
+        self._turned = 0.0  # the time of that
         self._step: Step | None = None
         self._piece = Piece(0, range(0), 1)  # of that step; it has no parts if the step does not need this peer
         self._shares: list[float] = []  # of the batches of its backward passes
@@ -68,9 +72,10 @@ class Steps:
         if self._step is not None:
             self._step.resume_work()
             return
-        gradients = self._take_gradients()  # the script may still read them, so the step must leave them alone
-        self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
-        self._add_gradients(gradients)
+        with overhead:
+            gradients = self._take_gradients()  # the script may still read them, so the step must leave them alone
+            self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
+            self._add_gradients(gradients)
         (piece,) = step.task
         step.begin_work(piece)
         self._is_timed = True
@@ -175,17 +180,36 @@ class Steps:
 
     def end_pass(self) -> None:
         """Give all peers the same random numbers, with which the script may shuffle its data."""
+        if self._step is None:  # the script may go on to change its model
+            self._report()
         if self.reuses_batches:  # or else the last sum has done so
             self.mesh.session.generators.seed(f"{self.mesh.seed} {self._number}")
 
     def turn(self) -> None:
-        """Give the agent its turn if a step is complete. By now all optimizers have used its gradient."""
+        """End a step that is complete. By now all optimizers have used its gradient."""
         if not self.is_summed:
             return
         self.is_summed = False
         self._step = None
         self._number += 1
-        self.mesh.step()
+        self._unreported += 1
+        with overhead:
+            if time.monotonic() >= self._turned + TURN_INTERVAL or not self.sharing.skip_turn():
+                self._report()
+
+    def end(self) -> None:
+        """Give the agent a turn for all complete steps."""
+        self.turn()
+        if self._unreported:
+            self.sharing.drop_step()
+            self._report()
+
+    def _report(self) -> None:
+        steps, self._unreported = self._unreported, 0
+        if steps:
+            self.mesh.push(steps=steps)
+            self.mesh.pull()
+            self._turned = time.monotonic()
 
     def _take_gradients(self) -> list[Any]:
         gradients = [p.grad for p in self._parameters]

@@ -61,6 +61,7 @@ class Sharing:
         self._comparison: Comparison | None = None
         self._upload: Upload | None = None
         self._standing = Standing()
+        self._skipped: dict[str, Any] = {}  # the fields of the last step, if it has had no turn
         self._last: tuple[int, SharedStep] | None = None  # the script's time when the last step began, if it was shared
 
     def open(self, holders: list[Any] | None = None, engine: Any = None) -> None:
@@ -135,10 +136,21 @@ class Sharing:
         self._last = (overhead.script_time(), step) if isinstance(step, SharedStep) else None
         return step
 
-    @property
-    def stays_alone(self) -> bool:
-        """Whether the agent has told the script to train the next step by itself too."""
-        return self._standing.stays_alone
+    def skip_turn(self) -> bool:
+        """End a step without the agent's turn, if that allows it. The next turn must then count the step too."""
+        step = self.step
+        has_sum = isinstance(step, SharedStep) and step.answer.action is Action.APPLY
+        is_allowed = self._session.clock.reading.skips_turns and self._mesh.ranks == 1 and not verification.is_wanted()
+        if not is_allowed or not (has_sum or self._standing.stays_alone):
+            return False
+        self._skipped = self.before_turn()
+        return True
+
+    def drop_step(self) -> None:
+        """Give up a step that the loop has left, so that a turn can report the earlier ones."""
+        if self.step is not None:
+            self.close()
+            self.step = None
 
     def _end_previous(self) -> None:
         if isinstance(self.step, SharedStep):
@@ -268,6 +280,9 @@ class Sharing:
 
     def before_turn(self) -> dict[str, Any]:
         """End the step, and return fields for the message."""
+        skipped, self._skipped = self._skipped, {}
+        if skipped and self.step is None:
+            return skipped
         self.exchange_state()
         step, self.step = self.step, None
         if isinstance(step, SharedStep):
