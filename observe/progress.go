@@ -34,6 +34,14 @@ func (p Progress) Position() string {
 	return fmt.Sprintf("step %d of %d (%.0f %%)", p.Step, p.Total, math.Floor(100*float64(p.Step)/float64(p.Total)))
 }
 
+// Factor formats the speed-up with at least two digits that count.
+func (p Progress) Factor() string {
+	if p.Speedup < 0.995 {
+		return fmt.Sprintf("%#.2gx", p.Speedup)
+	}
+	return fmt.Sprintf("%.1fx", p.Speedup)
+}
+
 // Pace formats the remaining time and the speed-up, each after three spaces. It omits what is unknown.
 func (p Progress) Pace() string {
 	text := ""
@@ -41,7 +49,7 @@ func (p Progress) Pace() string {
 		text = "   " + timeSpan(float64(p.Remaining)) + " left"
 	}
 	if p.Speedup > 0 {
-		text += fmt.Sprintf("   speed-up %.1fx", p.Speedup)
+		text += "   speed-up " + p.Factor()
 	}
 	return text
 }

@@ -20,8 +20,10 @@ func (j *Job) planShared() {
 // countShared is countBlock for a shared step. The trainer has that position itself, so it needs no belief.
 func (j *Job) countShared() {
 	j.moveModel(j.shared)
-	j.base = j.position
-	j.origin = j.now
+	if lags := j.position < min(j.furthest, j.bySpeed()); !lags { // a slow peer must still believe those ahead
+		j.base = j.position
+		j.origin = j.now
+	}
 	j.averaged = j.averaged || len(j.neighbours) > 0
 }
 

@@ -98,8 +98,12 @@ func (j *Job) claims(all []float64) []float64 {
 // ceiling returns the position up to which a single neighbour is believed.
 func (j *Job) ceiling() float64 {
 	headroom := float64(ceilingHeadroom * float64(j.members) * j.stride())
-	bySpeed := j.base + float64(ceilingMargin*j.topSpeed*seconds(float64(j.now.Sub(j.origin))))
-	return max(bySpeed+headroom, j.confirmed)
+	return max(j.bySpeed()+headroom, j.confirmed)
+}
+
+// bySpeed returns the highest position that the peers' speeds explain.
+func (j *Job) bySpeed() float64 {
+	return j.base + float64(ceilingMargin*j.topSpeed*seconds(float64(j.now.Sub(j.origin))))
 }
 
 // Believe returns the position at which this peer counts the parameters of a neighbour that claims the given one. Those

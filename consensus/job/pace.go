@@ -16,6 +16,8 @@ type pace struct {
 	alone, elapsed float64 // see protocol.JobState
 	capacity       float64 // elapsed times the combined speed, which bounds the reported speed-up
 	witnessed      float64 // the position up to which they are counted
+	mostNeighbours int     // at any block
+	fullSlowness   float64 // the result of slowness at the last block with that many
 	moved, took    average // the clock's advance in a block, and the time for it
 }
 
@@ -73,11 +75,15 @@ func (j *Job) blockStart() protocol.Time {
 
 // recordSpeedup compares the time of a block with what the fastest peer alone would need for the same advance.
 func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
-	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), j.position-j.witnessed
+	reached := j.position
+	if j.Shares() { // the run is as far as its fastest peer
+		reached = max(reached, min(j.furthest, j.ceiling()), j.witnessed)
+	}
+	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), max(reached-j.witnessed, 0)
 	if j.lastTrained != 0 && !done.Untimed {
-		alone := float64(moved * seconds(j.computeTime.Nanoseconds()/slowness))
+		alone := float64(moved * seconds(j.computeTime.Nanoseconds()/j.slownessAmongAll(slowness)))
 		alone *= min(j.worth*j.stride()/j.counted, 1) // steps skipped for a deadline were not trained sooner
-		if len(j.neighbours) == 0 {
+		if len(j.neighbours) == 0 && j.mostNeighbours == 0 {
 			alone = took
 		}
 		j.alone, j.elapsed = j.alone+alone, j.elapsed+took
@@ -85,7 +91,16 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 		j.moved.add(moved, paceWindow)
 		j.took.add(took, paceWindow)
 	}
-	j.lastTrained, j.witnessed = j.now, j.position
+	j.lastTrained, j.witnessed = j.now, reached
+}
+
+// slownessAmongAll keeps comparing with a faster peer after that has left. Alone, it would not have failed.
+func (j *Job) slownessAmongAll(slowness float64) float64 {
+	if len(j.neighbours) >= j.mostNeighbours {
+		j.mostNeighbours = len(j.neighbours)
+		j.fullSlowness = slowness
+	}
+	return max(slowness, j.fullSlowness)
 }
 
 // stepTimeOf returns a neighbour's step time, which grows when its next report is overdue, as while it evaluates.

@@ -238,3 +238,18 @@ func TestANeighbourThatTrailsStopsCounting(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSpeedupIncludesTheWaitForTheLastNeighbour(t *testing.T) {
+	j := founder("a")
+	for range 11 {
+		train(j, following)
+	}
+	j.Tick(j.now.Add(10 * stepTime))
+	j.Unlink("a")
+	for range 10 {
+		train(j, following)
+	}
+	if s := j.Status(); !near(s.Speedup, 20.0/30) {
+		t.Errorf("20 steps in the time of 30 have a speed-up of %.2f", s.Speedup)
+	}
+}

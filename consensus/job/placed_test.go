@@ -143,3 +143,16 @@ func TestTheSpeedupIsAtMostTheCombinedSpeed(t *testing.T) {
 		t.Errorf("two peers report %v", s.Speedup)
 	}
 }
+
+func TestAPeerThatLagsWithSharedStepsBelievesAFasterOne(t *testing.T) {
+	j := placedAmong(1)
+	for step := 1.0; step <= 100; step++ {
+		j.Begin(1)
+		j.Tick(j.now.Add(10 * stepTime))
+		j.Hear("a", claim(100+10*step))
+		j.Trained(protocol.Trained{Steps: 1, Step: 100 + step, Course: following})
+	}
+	if got := j.Believe("a", 1100); got != 1100 || j.Position() != 200 {
+		t.Errorf("at %v, it believes a neighbour up to %v", j.Position(), got)
+	}
+}

@@ -89,8 +89,8 @@ func (r *Reporter) printAchievement(e End, rows []observe.PeerState) {
 		return
 	}
 	if j := e.Job; j != nil && j.Speedup > 0 {
-		notice.Summary.Sayf(r.Say, "result",
-			"%s, speed-up %.1fx over the fastest peer alone", Progress(*j).Position(), j.Speedup)
+		p := Progress(*j)
+		notice.Summary.Sayf(r.Say, "result", "%s, speed-up %s over the fastest peer alone", p.Position(), p.Factor())
 	}
 	r.Say("steps      %s", r.stepsPerPeer(e, rows))
 	if e.Job != nil {

@@ -44,7 +44,7 @@ function drawProgress({ progress, ended }) {
     totals[0] = [`Step ${count(step)} of ${count(total)}`, `${Math.floor(100 * step / total)} %`];
     if (!ended && step < total) totals.push(["Time left", remaining ? timeLeft(remaining) : "-"]);
   }
-  return [...totals, ["Speed-up", speedup ? `${speedup.toFixed(1)}x` : "-"]];
+  return [...totals, ["Speed-up", speedup ? `${speedup < 1 ? speedup.toPrecision(2) : speedup.toFixed(1)}x` : "-"]];
 }
 
 /** Shows the kind of sums, or the gain and the figures that limit it, while the run trains. @param {Mesh} mesh */
