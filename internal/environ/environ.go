@@ -109,10 +109,12 @@ func (e *List) Divide(ctx context.Context, index, peers int) (gpu string) {
 	return gpu
 }
 
-// DivideCores keeps each of several peers from starting a thread for every core.
+// DivideCores keeps the scripts and the agents of several peers from starting a thread for every core.
 func (e *List) DivideCores(peers int) {
-	if peers > 1 && e.Get("OMP_NUM_THREADS") == "" {
-		e.Set("OMP_NUM_THREADS", strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/peers)))
+	for _, name := range []string{"OMP_NUM_THREADS", "GOMAXPROCS"} {
+		if peers > 1 && e.Get(name) == "" {
+			e.Set(name, strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/peers)))
+		}
 	}
 }
 
