@@ -13,6 +13,9 @@
 //	internal/model      the tensors of a model and its signature
 //	internal/worker     runs blocks of local steps, in this process or in a training script
 //	internal/script     starts, restarts and stops the process of a training script
+//	internal/sums       shares batches: the path of a gradient between the script and the neighbours
+//	internal/speaker    chooses the peer that publishes, and passes notes between scripts
+//	internal/sites      agrees on the schema of a table
 //	internal/members    the member list from which the graph is built
 //	internal/snapshot   the contents of a checkpoint
 //	internal/capacity   free memory and file space

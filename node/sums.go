@@ -94,7 +94,7 @@ func (l *loop) describeSharing(r *worker.Result) {
 		return
 	}
 	last, whole := l.hub.LastStep()
-	if last.Division.Shared() {
+	if last.Division.Shared() || last.Solo != "" {
 		r.Course.Work = whole.Times(float64(r.Steps))
 	}
 	l.report.Sharing(last)

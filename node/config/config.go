@@ -156,7 +156,7 @@ type Worker struct {
 	// Socket is the path of the Unix socket that scripts connect to. Each agent needs its own. The default is
 	// identity.key_file with the extension .sock.
 	Socket settings.Path `yaml:"socket,omitempty"`
-	// Memory is the directory for the memory-mapped parameters shared with a script. The default is /dev/shm.
+	// Memory is the directory for the memory that is shared with a script. The default is /dev/shm.
 	Memory settings.Path `yaml:"memory,omitempty"`
 	// Timeout is the maximum duration of one step of a script. A script that exceeds it is disconnected and, with kind
 	// exec, restarted. 0 means no limit.

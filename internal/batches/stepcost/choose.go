@@ -42,9 +42,10 @@ func (c Choice) Time() protocol.Duration { return c.Compute() + c.Transfer + c.C
 
 const (
 	// A step may take exactMargin times as long to be exact, and widerMargin times for any other wider code. It may
-	// always take slack longer, which is less than its noise.
+	// always take a little longer, which is less than its noise: slackShare of it, between minSlack and slack.
 	exactMargin, widerMargin = 1.03, 1.01
-	slack                    = protocol.Second / 20
+	minSlack, slack          = protocol.Second / 1000, protocol.Second / 20
+	slackShare               = 0.02
 	// rowsMargin is the factor by which rows must shorten a step. The script was written for whole micro-batches.
 	rowsMargin = 1.05
 	// slowerLink is the factor between two rates that measurements of equal links do not reach.
@@ -90,10 +91,11 @@ func (s Step) byWidth(unit int, rates []float64) (best []Choice) {
 
 func widest(byWidth []Choice) Choice {
 	shortest := slices.MinFunc(byWidth, byTime).Time()
-	if exact := byWidth[0]; exact.Time() <= shortest.Times(exactMargin)+slack {
+	noise := min(max(shortest.Times(slackShare), minSlack), slack)
+	if exact := byWidth[0]; exact.Time() <= shortest.Times(exactMargin)+noise {
 		return exact
 	}
-	return byWidth[slices.IndexFunc(byWidth, func(c Choice) bool { return c.Time() <= shortest.Times(widerMargin)+slack })]
+	return byWidth[slices.IndexFunc(byWidth, func(c Choice) bool { return c.Time() <= shortest.Times(widerMargin)+noise })]
 }
 
 func byTime(a, b Choice) int { return cmp.Compare(a.Time(), b.Time()) }

@@ -40,6 +40,16 @@ func (d Division) Most() (parts int) {
 	return parts
 }
 
+// Include gives an idle trainer one unit of the largest portion, if that can spare it.
+func (d Division) Include(trainer int) {
+	most := d.Most()
+	if !d.Portions[trainer].isEmpty() || most < 2*d.Unit {
+		return
+	}
+	d.Portions[slices.IndexFunc(d.Portions, func(p Portion) bool { return p.Count == most })].Count -= d.Unit
+	d.Portions[trainer].Count = d.Unit
+}
+
 // divide returns the division after which the last trainer finishes earliest, as far as a short search finds it.
 func divide(b Batch, unit int, trainers []Trainer) Division {
 	costs := make([]protocol.Cost, len(trainers))

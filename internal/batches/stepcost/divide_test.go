@@ -111,7 +111,7 @@ func TestADivisionHasEachRowOnceAndSplitsOnlyIfAllowed(t *testing.T) {
 }
 
 func TestASlowerLinkGetsFewerBits(t *testing.T) {
-	for mbit, want := range map[float64]gradient.Bits{10_000: 32, 2000: 16, 200: 8, 40: 4} {
+	for mbit, want := range map[float64]gradient.Bits{10_000: 32, 2500: 16, 200: 8, 40: 4} {
 		s := randomStep(1, 4, 2, 4, 0.1)
 		s.Gradient = gradient.Shape{Size: 5 << 20, Coded: 5 << 20}
 		for i := range s.Peers {
@@ -199,5 +199,28 @@ func BenchmarkChoose(b *testing.B) {
 	s := randomStep(1, 8, 32, 16, 0.1)
 	for b.Loop() {
 		s.Choose()
+	}
+}
+
+func TestASingleWorkerLetsAnotherPeerSumSoThatItWaitsForItsLink(t *testing.T) {
+	for mbit, wantsHelp := range map[float64]bool{1000: true, 10: false} { // the other's uplink
+		s := randomStep(1, 4, 2, 2, 0.1)
+		s.Gradient = gradient.Shape{Size: 38 << 20, Coded: 38 << 20}
+		s.MinBits = gradient.Exact
+		s.Peers[0].Up = 1000e6 / 8
+		s.Peers[1] = Peer{Up: mbit * 1e6 / 8, Busy: true}
+		if c := s.Choose(); !c.Sums[0] || c.Sums[1] != wantsHelp {
+			t.Errorf("at %v Mbit/s, the owners are %v", mbit, c.Sums)
+		}
+	}
+}
+
+func TestAnIncludedTrainerGetsOneUnitOfTheLargestPortion(t *testing.T) {
+	d := Division{Unit: 2, Portions: []Portion{{Count: 2}, {}, {Count: 4}, {}}}
+	for i := range d.Portions {
+		d.Include(i)
+	}
+	if want := []Portion{{Count: 2}, {Count: 2}, {Count: 2}, {}}; !slices.Equal(d.Portions, want) {
+		t.Errorf("got %+v", d.Portions)
 	}
 }

@@ -19,7 +19,7 @@ const (
 
 // exchange completes a division with the best owners of the slices. Those are the peers with a portion whose links
 // reach one of the rates, or those that begin to send well before the last one does. Idle peers become owners only if
-// that clearly shortens the step, because all peers wait for an owner that freezes.
+// that clearly shortens the step, because each owner that freezes costs an exchange.
 func (s Step) exchange(d Division, rates []float64, bits gradient.Bits) Choice {
 	if bits > max(gradient.Levels, s.MinBits) {
 		d = d.withoutOverlap()
@@ -39,6 +39,13 @@ func (s Step) exchange(d Division, rates []float64, bits gradient.Bits) Choice {
 	}
 	if helped := s.shortest(d, bits, withIdle); helped.Time()+slack < best.Time() {
 		return helped
+	}
+	// A single worker that also sums everything would not wait for its link, and the others would fall behind.
+	if isAlone := d.Most() == s.Batch.Parts; isAlone && best.Transfer > slack {
+		all := []func(int) bool{func(int) bool { return true }}
+		if paced := s.shortest(d, bits, all); paced.Time() <= best.Time()+slack {
+			return paced
+		}
 	}
 	return best
 }

@@ -15,6 +15,10 @@ import (
 // about that of a typical fine-tune.
 const untimedWork = 10 * protocol.Second
 
+// forcedCallShare bounds the call share of peers that share a single micro-batch from their first step on. If rows
+// saved no time, the noise in their speeds would otherwise give all to one peer, and the other would fall behind.
+const forcedCallShare = 0.5
+
 // trainersOf returns the speeds of some peers, and whether any has timed a task. The others count as the slowest.
 func (m *Machine) trainersOf(peers []*link) (trainers []stepcost.Trainer, isTimed bool) {
 	var slowest protocol.Duration
@@ -24,6 +28,9 @@ func (m *Machine) trainersOf(peers []*link) (trainers []stepcost.Trainer, isTime
 	for _, l := range peers {
 		t := l.trainer()
 		t.Work = cmp.Or(t.Work, slowest, untimedWork)
+		if (m.config.Forced || l.Offer.TimesWhole) && t.MicroBatches == 1 {
+			t.CallShare = min(t.CallShare, forcedCallShare)
+		}
 		if l.At != m.self.Head && l.isBackup() { // it must first finish a task that the last sum has not needed
 			t.Fixed += t.Work.Times(float64(l.Doing.Count) / float64(l.Offer.Parts()))
 		}
@@ -59,7 +66,8 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down})
 	}
 	needsSum := func(l *link) bool { return l.Phase != Absent && !l.silent && !slices.Contains(takers, l) }
-	for _, l := range filter(m.group, needsSum) {
+	busy := filter(m.group, needsSum)
+	for _, l := range busy {
 		up, down := m.ratesOf(l)
 		step.Peers = append(step.Peers, stepcost.Peer{Up: up, Down: down, Busy: true})
 	}
@@ -75,6 +83,11 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	if isTimed {
 		a.expected = c.Compute()
 	}
+	for i, l := range takers {
+		if l.Offer.Ahead > 0 || l.Offer.Keeps { // it holds rows of the batch, which count only if it has a task
+			c.Include(i)
+		}
+	}
 	next := 0
 	for i, l := range takers {
 		count := c.Portions[i].Count
@@ -84,6 +97,11 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 		case count > 0 && !c.Sums[i]:
 			a.exempt = append(a.exempt, l.id)
 		case count == 0 && c.Sums[i]:
+			a.helpers = append(a.helpers, l.id)
+		}
+	}
+	for i, l := range busy {
+		if c.Sums[len(takers)+i] {
 			a.helpers = append(a.helpers, l.id)
 		}
 	}
@@ -120,6 +138,7 @@ func (m *Machine) assign(l *link, r Range) {
 func (m *Machine) nextLayout(members []*link) protocol.Layout {
 	layout, _ := m.commonLayout()
 	isTimed := slices.ContainsFunc(members, func(l *link) bool { return l.Whole > 0 })
-	layout.Splits = layout.Splits && isTimed
+	isForced := m.config.Forced && layout.MicroBatches < len(members)
+	layout.Splits = layout.Splits && (isTimed || isForced || m.self.Offer.TimesWhole)
 	return layout
 }

@@ -2,12 +2,10 @@ package summing
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"slices"
 
 	"github.com/starling-ml/starling/internal/seed"
 )
@@ -17,16 +15,6 @@ const (
 	headerSize  = 8
 	maxEnvelope = 1 << 18
 )
-
-// envelope has one field set.
-type envelope struct {
-	Status *Status `json:",omitempty"`
-	Chunk  *Chunk  `json:",omitempty"`
-	Filler *Filler `json:",omitempty"`
-	Ask    *Ask    `json:",omitempty"`
-	Answer *Answer `json:",omitempty"`
-	Copy   *Copy   `json:",omitempty"`
-}
 
 // ErrMalformed means that a peer has sent something other than a message within the limits.
 var ErrMalformed = errors.New("malformed message about a sum")
@@ -48,14 +36,14 @@ func Write(w io.Writer, m Message) error {
 	case Copy:
 		e.Copy = &m
 	}
-	text, err := json.Marshal(e)
+	head, err := e.appendTo(make([]byte, headerSize, usualChunkHead))
 	if err != nil {
 		return err
 	}
 	payload := Payload(m)
-	header := binary.LittleEndian.AppendUint32(nil, uint32(len(text)))
-	header = binary.LittleEndian.AppendUint32(header, uint32(len(payload)))
-	if _, err = w.Write(slices.Concat(header, text)); err == nil && len(payload) > 0 {
+	binary.LittleEndian.PutUint32(head, uint32(len(head)-headerSize))
+	binary.LittleEndian.PutUint32(head[4:], uint32(len(payload)))
+	if _, err = w.Write(head); err == nil && len(payload) > 0 {
 		_, err = w.Write(payload)
 	}
 	return err
@@ -80,15 +68,15 @@ func ReadInto(r io.Reader, alloc func(bytes int) []byte) (Message, error) {
 	if _, err := io.ReadFull(r, text); err != nil {
 		return nil, err
 	}
-	var e envelope
-	if err := json.Unmarshal(text, &e); err != nil {
+	e, err := parseEnvelope(text)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	m := e.open(int(payloadSize), alloc)
 	if m == nil || PayloadSize(m) != int(payloadSize) || !m.valid() {
 		return m, ErrMalformed
 	}
-	_, err := io.ReadFull(r, Payload(m))
+	_, err = io.ReadFull(r, Payload(m))
 	return m, err
 }
 

@@ -58,7 +58,7 @@ type Begin struct {
 	Sizes *stepcost.Sizes `json:"sizes"`
 	// Copies is the time in which it has coded and copied vectors since its last Begin.
 	Copies protocol.Duration `json:"copies"`
-	// Own is the time that its last step has taken besides its passes, without all that sharing adds. It may be 0.
+	// Own is the time that its last step has taken besides its tasks, without all that sharing adds. It may be 0.
 	Own protocol.Duration `json:"own"`
 }
 
@@ -74,6 +74,7 @@ type Submit struct {
 	Work    protocol.Duration `json:"work"`    // of the forward and backward passes; 0: unknown
 	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
 	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
+	Whole   bool              `json:"whole"`   // it has computed the task's share of the gradient from all rows, in that Work
 }
 
 // Give delivers the state after a step whose instruction has asked for it. There is no answer.
@@ -113,6 +114,8 @@ type Instruction struct {
 	Task    Range  `json:"task,omitzero"`
 	Head    Head   `json:"head,omitzero"`      // after the step
 	Give    bool   `json:"give,omitempty"`     // another peer needs the state after the step
+	Spare   bool   `json:"spare,omitempty"`    // the plan does not count on the task
+	Closing bool   `json:"closing,omitempty"`  // it must keep whole the batches that it reads for later steps
 	Steps   uint64 `json:"steps,omitempty"`    // Alone: it may train that many before it begins again
 	OwnData bool   `json:"own_data,omitempty"` // Whole: the same index may mean another sample at other peers
 

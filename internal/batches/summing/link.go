@@ -154,10 +154,13 @@ func (m *Machine) receiveChunk(l *link, c Chunk) {
 	switch chunks := m.chunks(); {
 	case !c.isDue(m.self.Head.Step) || m.self.Head.Chain == 0:
 	case c.Index >= chunks.count || PayloadSize(c) != chunks.shape(c.Index).Bytes(c.Values.Bits),
-		len(l.inbox) >= maxBacklog*chunks.count:
+		len(l.inbox) >= maxBacklog*max(chunks.count, evenChunks): // one peer may own most of a few chunks
 		m.disconnect(l)
 	default:
 		l.inbox[c.Key] = c.Values
+		if c.Used {
+			m.noteUsed(l, c.Key)
+		}
 	}
 }
 

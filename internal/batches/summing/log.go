@@ -72,7 +72,7 @@ func (m *Machine) append(r record) {
 func (m *Machine) moveHead(h Head) {
 	m.self.Head = h
 	m.self.Plan = nil
-	m.round = round{opened: m.now}
+	m.round = round{opened: m.now, terms: map[uint64]bool{}}
 	m.cancelCopy()
 	m.checkFull()
 	m.self.beginRound(h.Step)

@@ -10,6 +10,8 @@
 // correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go). So does a joining
 // peer.
 //
+// If sharing saves no time, the peers use the gain instead (verdict.go), or each trains by itself (solo.go).
+//
 // Peers send their whole Status whenever it changes, and decide by the latest ones alone. A new leader needs nothing
 // from its predecessor, so the others simply go on without a peer that falls silent (silence.go, waking.go). Links must
 // deliver messages in order, or go down.
@@ -52,11 +54,13 @@ type Machine struct {
 	verdict  verdict
 	adder    gradient.Adder
 	division protocol.Division // of the last step
+
+	dropsFrom int // longVector, except in tests
 }
 
 // New returns the machine of a peer without links.
 func New(c Config) *Machine {
-	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never}
+	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never, dropsFrom: longVector}
 	m.self.MinBits = c.MinBits
 	m.adder.Alloc = c.Alloc
 	m.regroup()
@@ -69,6 +73,7 @@ func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
 	m.effects = m.effects[:0]
 	m.account(now.Sub(m.now))
 	m.now = now
+	before, isDue := m.self.Status, now >= m.wake
 	if m.hasOverslept() {
 		m.beginWaking()
 	} else if sent, ok := ev.(Sent); ok { // it changes nothing but one link's window
@@ -76,8 +81,10 @@ func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
 		return m.effects
 	}
 	m.dispatch(ev)
-	m.listen()
-	m.advance()
+	if keepsPlan := isChunk(ev) && !isDue && m.self.Status == before; !keepsPlan || !m.passChunks() {
+		m.listen()
+		m.advance()
+	}
 	for _, l := range m.links {
 		m.flush(l)
 		m.wake = min(m.wake, l.repeatAt(), m.checkAt(l))
@@ -111,6 +118,28 @@ func (m *Machine) dispatch(ev Event) {
 	default:
 		panic(fmt.Sprintf("summing: unknown event %T", ev))
 	}
+}
+
+func isChunk(ev Event) (is bool) {
+	switch e := ev.(type) {
+	case Part:
+		is = true
+	case Received:
+		_, is = e.Message.(Chunk)
+	}
+	return is
+}
+
+// passChunks is advance for most events of a round, which change no status and so no plan. It reports whether that was
+// all there is to do.
+func (m *Machine) passChunks() bool {
+	leader := m.leader()
+	if leader == nil || !m.self.follows() || m.now < m.verdict.until {
+		return false
+	}
+	m.contribute(leader.Plan)
+	sum, _ := m.collect(leader.Plan)
+	return sum == nil && !m.answerTrainer()
 }
 
 // advance does all that the statuses and chunks allow.
@@ -174,7 +203,9 @@ func (m *Machine) passed(t protocol.Time) bool {
 func (m *Machine) Division() protocol.Division { return m.division }
 
 // WholeStep returns the time that this peer would need for a step by itself, or 0 if that is unknown.
-func (m *Machine) WholeStep() protocol.Duration { return m.self.wholeStep() }
+func (m *Machine) WholeStep() protocol.Duration {
+	return cmp.Or(m.trainer.solo.step, m.self.wholeStep())
+}
 
 func (m *Machine) setView(v View) {
 	for _, peer := range m.view.Peers {

@@ -27,6 +27,11 @@ func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 				n.withIdlePeers(1 << 16)
 			}
 			n.peers[0].retracts = seed%5 < 2
+			for _, p := range n.peers {
+				if seed%7 < 3 {
+					p.dropsFrom = 0
+				}
+			}
 			const faults = 5
 			for range faults {
 				pair := n.random.Perm(len(n.peers))
@@ -139,8 +144,13 @@ func FuzzMessages(f *testing.F) {
 	plan.Order = []int{1, 0}
 	ahead.Head, ahead.Last = entry.head(), entry
 	for _, messages := range [][]Message{
-		{idle, Chunk{Key{Vector: plan.term(terms[1], head)}, values, true}, Filler{Data: []byte{1}}, Ask{head, []int{0}}},
-		{leads, Chunk{Key{Vector: plan.vector(head)}, values, false}, ahead},
+		{
+			idle,
+			Chunk{Key: Key{Vector: plan.term(terms[1], head)}, Values: values, More: true},
+			Filler{Data: []byte{1}},
+			Ask{head, []int{0}},
+		},
+		{leads, Chunk{Key: Key{Vector: plan.vector(head)}, Values: values, More: false}, ahead},
 		{ahead, Answer{Parent: head}, Copy{Serial: 1, Head: ahead.Head, Last: true, Data: []byte{1}}},
 	} {
 		var encoded bytes.Buffer

@@ -63,6 +63,10 @@ type Offer struct {
 	Eager        bool   `json:"eager,omitempty"`   // its loop needs a task in every step
 	Repeats      bool   `json:"repeats,omitempty"` // it can take several tasks in a step
 	NoGain       bool   `json:"no_gain,omitempty"` // whole batches would save no time
+	// These describe a loop that is given only its rows of a batch, and cannot get the others later.
+	TimesWhole bool  `json:"times_whole,omitempty"` // it needs no task of a whole batch to time one; see Submit.Whole
+	Ahead      uint8 `json:"ahead,omitempty"`       // the steps by which it reads a batch before it trains that
+	Keeps      bool  `json:"keeps,omitempty"`       // it may train a batch again at any time
 
 	MinBits gradient.Bits `json:"min_bits,omitempty"` // the narrowest code that its optimizers bear; 0: gradient.Levels
 }
@@ -125,7 +129,8 @@ type Plan struct {
 	Exempt   []ID          `json:",omitempty"` // those that sum no slice although they have a term
 	Helpers  []ID          `json:",omitempty"` // those that sum one although they have no term
 	Bits     gradient.Bits // of the sum, and of the gradients that have yet to begin
-	Solo     Solo          `json:",omitzero"` // only in an Entry
+	Solo     Solo          `json:",omitzero"`  // only in an Entry
+	Closing  bool          `json:",omitempty"` // a Solo is about to follow; see Instruction.Closing
 }
 
 func (p *Plan) equal(other *Plan) bool {
@@ -307,6 +312,7 @@ type Chunk struct {
 	Key
 	Values gradient.Vector
 	More   bool `json:",omitempty"` // the next bulk message is queued already
+	Used   bool `json:",omitempty"` // the sender of a sum has dropped the receiver's chunks for it
 }
 
 func (c Chunk) valid() bool { return c.Index >= 0 && c.Values.Bits.Valid() && len(c.Values.Data) > 0 }

@@ -19,6 +19,7 @@ type agenda struct {
 	helpers  []ID
 	tasks    []assignment
 	terms    []Task
+	closing  bool              // see Plan
 	begun    bool              // a trainer has begun the step
 	expected protocol.Duration // of the longest task in the first division
 	finished bool              // the trainers have submitted all terms
@@ -73,6 +74,7 @@ func (m *Machine) plan(members []*link) *Plan {
 	a.finished = containsAll(s.finished, a.terms)
 	p := &Plan{
 		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
+		Closing: a.closing,
 	}
 	for _, t := range a.tasks {
 		if slices.Contains(a.terms, t.Task) || slices.Contains(s.pending, t.Task) || slices.Contains(s.late, t.Task) {
@@ -94,6 +96,7 @@ func containsAll(tasks, terms []Task) bool {
 // newAgenda takes over the tasks that an earlier leader has given out, if they have the order of this peer's own.
 func (m *Machine) newAgenda(members []*link) *agenda {
 	a := &agenda{opened: m.now, unit: 1, bits: cmp.Or(m.trainer.applied, gradient.Exact)}
+	a.closing = m.find(wantsSolo) != nil
 	if layout := m.nextLayout(members); !layout.Splits || layout.Rows > protocol.MaxMicroBatches {
 		a.unit = m.self.Offer.Parts() / layout.MicroBatches
 	}

@@ -57,7 +57,7 @@ func (m *Machine) timeArrival(l *link, bytes int, more bool) {
 	// The peers need not complete a step on a very slow link. It carries a slice of the gradient and one of the sum.
 	perStep := 2 * float64(m.self.Offer.Bytes(m.minBits())) / float64(len(m.group))
 	whole := float64(m.fastestStep()) / float64(protocol.Second)
-	if s.total-s.longest > patience && whole > 0 && perStep/s.rate() > whole && !m.config.Forced {
+	if s.total-s.longest > patience && whole > 0 && perStep/s.rate() > whole && !m.mustShare() {
 		m.giveUp("a link is too slow to carry the gradient of each step")
 	}
 }

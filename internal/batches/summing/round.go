@@ -1,6 +1,7 @@
 package summing
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -12,7 +13,8 @@ type round struct {
 	opened      protocol.Time
 	interrupted bool // by a pause of this peer
 	attempt     attempt
-	agenda      *agenda // nil unless this peer leads
+	terms       map[uint64]bool // of this peer, of which it has sent chunks
+	agenda      *agenda         // nil unless this peer leads
 }
 
 // attempt is the progress under one choice of terms and members. It may be discarded at any time, because the inboxes
@@ -21,6 +23,7 @@ type attempt struct {
 	vector   uint64
 	bits     gradient.Bits
 	shipped  map[Range]int // the chunks of this peer's terms that it has sent to the owners
+	again    map[int]bool  // indexes among those that it must send once more; see used.go
 	summed   int           // it has summed those of the first chunks that it owns
 	sum      [][]byte      // the first chunks, as far as they have arrived
 	checksum uint32        // of those, so that little of it is left for the end of the round
@@ -107,7 +110,7 @@ func (p *Plan) partsOf(id ID) (parts int) {
 
 func (m *Machine) attemptOf(p *Plan) *attempt {
 	if vector := p.vector(m.self.Head); vector != m.round.attempt.vector {
-		m.round.attempt = attempt{vector: vector, bits: p.Bits, shipped: map[Range]int{}}
+		m.round.attempt = attempt{vector: vector, bits: p.Bits, shipped: map[Range]int{}, again: map[int]bool{}}
 	}
 	return &m.round.attempt
 }
@@ -132,12 +135,23 @@ func (m *Machine) ship(p *Plan, owners []ID) {
 		if t.Peer != m.self.id || d == nil {
 			continue
 		}
-		for i := a.shipped[t.Range]; i < len(d.chunks); i++ {
-			key := Key{Step: head.Step, Vector: p.term(t, head), Index: i}
+		term := p.term(t, head)
+		m.round.terms[term] = true
+		send := func(i int) {
+			key := Key{Step: head.Step, Vector: term, Index: i}
 			m.offer(m.peer(owners[i%len(owners)]), Chunk{Key: key, Values: gradient.Vector{Bits: d.bits, Data: d.chunks[i]}})
+		}
+		for _, i := range slices.Sorted(maps.Keys(a.again)) {
+			if i < a.shipped[t.Range] {
+				send(i)
+			}
+		}
+		for i := a.shipped[t.Range]; i < len(d.chunks); i++ {
+			send(i)
 		}
 		a.shipped[t.Range] = len(d.chunks)
 	}
+	clear(a.again)
 }
 
 func (m *Machine) sumSlice(p *Plan, owners []ID) {
@@ -145,12 +159,17 @@ func (m *Machine) sumSlice(p *Plan, owners []ID) {
 		if owners[a.summed%len(owners)] != m.self.id {
 			continue
 		}
-		sum, isComplete := m.add(p, a.summed)
+		key := Key{Step: m.self.Head.Step, Vector: a.vector, Index: a.summed}
+		sum, isComplete := m.self.inbox[key] // after a discarded attempt, its terms may be gone
 		if !isComplete {
-			return
+			if sum, isComplete = m.add(p, a.summed); !isComplete {
+				return
+			}
 		}
 		for _, id := range p.Members {
-			m.offer(m.peer(id), Chunk{Key: Key{Step: m.self.Head.Step, Vector: a.vector, Index: a.summed}, Values: sum})
+			l := m.peer(id)
+			isNews := l != nil && !l.offered[key]
+			m.offer(l, Chunk{Key: key, Values: sum, Used: isNews && m.dropTerms(l, p, a.summed)})
 		}
 	}
 }

@@ -22,8 +22,10 @@ func (s Solo) valid() bool { return isText(s.Why) && s.Steps <= protocol.MaxPosi
 // solo is the part that a trainer has in one. It is zero at any other time.
 type solo struct {
 	why         string
-	from, until uint64 // steps
-	next        uint64 // the step of the trainer's last Begin
+	from, until uint64            // steps
+	next        uint64            // the step of the trainer's last Begin
+	allowed     uint64            // the latest step for its next one; beyond that it has skipped some
+	step        protocol.Duration // the time of the steps before that, without what the agent adds; 0: unknown
 }
 
 const (
@@ -38,10 +40,22 @@ func (m *Machine) canTrainAlone() bool {
 	return m.find(func(l *link) bool { return l != m.self && l.Phase != Absent && !l.promises() }) == nil
 }
 
-// grantSolo returns the Solo for the sum that the leader is about to append.
+// mustShare reports whether the peers share however long that takes.
+func (m *Machine) mustShare() bool {
+	return m.config.Forced || m.find(func(l *link) bool { return l.Phase != Absent && l.Offer.Keeps }) != nil
+}
+
+func wantsSolo(l *link) bool { return l.WantsSolo != "" }
+
+// grantSolo returns the Solo for the sum that the leader is about to append. It first lets the trainers use up the
+// divided batches that they have read ahead.
 func (m *Machine) grantSolo(p *Plan) Solo {
-	asker, whole := m.find(func(l *link) bool { return l.WantsSolo != "" }), m.fastestStep()
-	if asker == nil || whole == 0 {
+	if m.verdict.closing++; !p.Closing {
+		m.verdict.closing = 0
+	}
+	holdsRows := func(l *link) bool { return l.Phase != Absent && int(l.Offer.Ahead) > m.verdict.closing }
+	asker, whole := m.find(wantsSolo), m.fastestStep()
+	if asker == nil || whole == 0 || m.mustShare() || m.find(holdsRows) != nil {
 		return Solo{}
 	}
 	lost := judgedSteps*max(m.usualTime(p)-whole, 0) + patience
@@ -55,7 +69,7 @@ func (m *Machine) beginSolo(s Solo) {
 		return
 	}
 	step := m.self.At.Step
-	m.trainer.solo = solo{why: s.Why, from: step, until: step + s.Steps}
+	m.trainer.solo = solo{why: s.Why, from: step, allowed: step, until: step + s.Steps}
 	m.verdict = verdict{failures: m.verdict.failures, solos: m.verdict.solos + 1}
 	m.self.WantsSolo = ""
 	m.self.Full = true
@@ -69,17 +83,21 @@ func (m *Machine) endSolo() { m.trainer.solo = solo{} }
 func (m *Machine) continuesSolo(b Begin) bool {
 	s := &m.trainer.solo
 	needsOthers := func(l *link) bool { return l.Want.Donor == m.self.id || l.Head.Chain != 0 && l.Head.Step > s.from }
-	if b.Step < s.from || b.Step >= s.until || b.Offer.Shape != m.self.Offer.Shape || m.find(needsOthers) != nil {
+	isInOrder := b.Step >= s.from && b.Step <= s.allowed && b.Offer.Shape == m.self.Offer.Shape
+	if !isInOrder || b.Step >= s.until || m.find(needsOthers) != nil {
 		m.endSolo()
 		return false
 	}
-	s.next = b.Step
+	if s.next = b.Step; b.Step > s.from {
+		s.step = min(max(b.Own, 0), maxTime)
+	}
 	return true
 }
 
 func (m *Machine) instructSolo() {
-	s := m.trainer.solo
+	s := &m.trainer.solo
 	m.division = protocol.Division{}
-	steps := uint64(askEvery / cmp.Or(m.self.wholeStep(), askEvery))
-	m.instruct(Instruction{Action: Alone, Steps: min(max(steps, 1), s.until-s.next)})
+	steps := uint64(askEvery / cmp.Or(m.WholeStep(), askEvery))
+	s.allowed = min(s.next+max(steps, 1), s.until)
+	m.instruct(Instruction{Action: Alone, Steps: s.allowed - s.next})
 }

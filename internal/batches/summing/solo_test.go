@@ -112,3 +112,20 @@ func TestALoneStepHasNothingThatSharingAdds(t *testing.T) {
 		t.Errorf("got %+v", s.Speed)
 	}
 }
+
+func TestASoloWaitsForTheBatchesThatWereDividedAhead(t *testing.T) {
+	shared := func(change func(*Offer)) int {
+		n := unpaid(t, 1, true)
+		change(&n.peers[1].offer)
+		n.run()
+		n.requireMissed(0)
+		return n.peers[0].actions[Apply]
+	}
+	usual := shared(func(*Offer) {})
+	if ahead := shared(func(o *Offer) { o.Ahead = 2 }); ahead != usual+2 {
+		t.Errorf("the peers share %d steps, and %d if one reads two batches ahead", usual, ahead)
+	}
+	if keeps := shared(func(o *Offer) { o.Keeps = true }); keeps != testSteps {
+		t.Errorf("the peers share %d steps although one keeps its batches", keeps)
+	}
+}

@@ -31,8 +31,8 @@ func (m *Machine) nextTask() (Range, *Plan) {
 	s := m.self
 	isIdle := s.Results == nil
 	if s.At != s.Head {
-		if isIdle && s.Offer.Eager {
-			return Range{Count: smallestTask(s.Offer)}, &Plan{Bits: cmp.Or(m.trainer.applied, gradient.Exact)}
+		if isIdle && s.Offer.Eager && m.trainer.timing.isStale(m.now) { // else its loop trains without submitting
+			return Range{Count: smallestTask(s.Offer)}, m.planOfLagging()
 		}
 		return Range{}, nil
 	}
@@ -50,6 +50,12 @@ func (m *Machine) nextTask() (Range, *Plan) {
 		return Range{Count: p.Unit}, p
 	}
 	return Range{}, nil
+}
+
+// planOfLagging stands for the plan of a sum that is in the log already.
+func (m *Machine) planOfLagging() *Plan {
+	next := m.log.after(m.trainer.next)
+	return &Plan{Bits: cmp.Or(m.trainer.applied, gradient.Exact), Closing: next.Entry != nil && next.Plan.Closing}
 }
 
 func smallestTask(o Offer) int {
@@ -80,6 +86,8 @@ func (m *Machine) beginTask(task Range, p *Plan) {
 	s.Doing = task
 
 	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.minBits()), Shape: s.Offer.Shape}
+	i.Closing = p.Closing
+	i.Spare = !slices.Contains(p.Tasks, Task{Peer: s.id, Range: task})
 	batch, grain := m.batchOf(s), s.Offer.Parts()/s.Offer.MicroBatches
 	d := &draft{bits: i.Bits, load: s.trainer().RangeLoad(batch, task.First, task.Count)}
 	if len(p.Order) > 0 {
@@ -161,6 +169,10 @@ func (m *Machine) handleSubmit(e Submit) {
 	d.extend(e.Data, m.chunks())
 	r := Result{Range: s.Doing, Work: min(max(e.Work, 0), maxTime), Faulty: e.Faulty}
 	r.Took = min(max(m.now.Sub(t.timing.instructed), r.Work), maxTime)
+	if e.Whole {
+		d.load = s.trainer().RangeLoad(m.batchOf(s), 0, s.Offer.Parts())
+		d.isWhole = true
+	}
 	t.timing.endTask(m.now, timedTask{Load: d.load, work: r.Work, sending: d.span()}, d.isWhole, s.Offer)
 	s.Speed = t.timing.speed(s.Offer)
 	s.Results = new(append(slices.Clone(items(s.Results)), r))

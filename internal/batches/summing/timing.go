@@ -163,6 +163,15 @@ func (t *timing) medianWork(tasks []timedTask, o Offer) protocol.Duration {
 	return median(times)
 }
 
+// inProportion returns the time of a batch if calls cost nothing. Only a warm-up makes a whole one longer.
+func (t *timing) inProportion(o Offer) protocol.Duration {
+	var times []protocol.Duration
+	for _, task := range t.recentTasks() {
+		times = append(times, t.workOf(task, 0, o))
+	}
+	return median(times)
+}
+
 func (t *timing) speed(o Offer) Speed {
 	s := Speed{CallShare: t.callShare, Overlap: t.overlap(o)}
 	s.Cost.Work = t.medianWork(t.recentTasks(), o)
@@ -175,7 +184,7 @@ func (t *timing) speed(o Offer) Speed {
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
 		s.Whole = s.Cost.Work
 	case len(t.whole) > 1:
-		s.Whole = boundedTime(float64(t.medianWork(t.whole, o)) * t.slowdown(o))
+		s.Whole = min(boundedTime(float64(t.medianWork(t.whole, o))*t.slowdown(o)), t.inProportion(o))
 	}
 	return s
 }

@@ -16,6 +16,7 @@ type trainer struct {
 	order     []int         // to which their ranges refer
 	applied   gradient.Bits // the code of its last sum
 	usage     Usage         // including the current step
+	sums      Sums
 	timing    timing
 	solo      solo
 }
@@ -183,7 +184,8 @@ func (m *Machine) apply(r record) {
 	m.beginSolo(r.Plan.Solo)
 	gives := m.find(m.awaitsCopy) != nil && m.isFinite(r)
 	m.instruct(Instruction{
-		Action: Apply, Head: r.head(), Give: gives, Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum,
+		Action: Apply, Head: r.head(), Give: gives, Closing: r.Plan.Closing,
+		Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum,
 	})
 }
 

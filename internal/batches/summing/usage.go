@@ -1,6 +1,7 @@
 package summing
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -34,17 +35,33 @@ func (u Usage) valid() bool {
 	return min(u.Computing, u.Waiting, u.Exchanging) >= 0 && u.Batches >= 0 && u.Batches <= float64(u.Steps)
 }
 
+// Sums counts the sums that a peer's trainers have applied.
+type Sums struct {
+	All, Rounded int
+	FewestBits   gradient.Bits // of any
+}
+
+// Add counts one more.
+func (s *Sums) Add(bits gradient.Bits) {
+	s.All++
+	s.FewestBits = min(cmp.Or(s.FewestBits, bits), bits)
+	if bits != gradient.Exact {
+		s.Rounded++
+	}
+}
+
 // Report describes the shared steps for the user.
 type Report struct {
-	Division protocol.Division       // of the trainer's last batch
-	Solo     string                  // why each peer trains the script's batches by itself, or ""
-	Bits     gradient.Bits           // of its sum
+	Division protocol.Division // of the trainer's last batch
+	Solo     string            // why each peer trains the script's batches by itself, or ""
+	Bits     gradient.Bits     // of its sum
+	Sums     Sums
 	Usage    map[protocol.Peer]Usage // of this peer and its neighbours, if that batch was shared
 }
 
 // Report returns a new report.
 func (m *Machine) Report() Report {
-	r := Report{Division: m.division, Solo: m.trainer.solo.why}
+	r := Report{Division: m.division, Solo: m.trainer.solo.why, Sums: m.trainer.sums}
 	if r.Division.Shared() {
 		r.Bits = m.trainer.applied
 		r.Usage = map[protocol.Peer]Usage{}
@@ -92,5 +109,6 @@ func (m *Machine) accountStep(p *Plan) {
 	u.Steps++
 	u.Batches += min(float64(p.partsOf(m.self.id))/float64(m.self.Offer.Parts()), 1)
 	m.trainer.applied = p.Bits
+	m.trainer.sums.Add(p.Bits)
 	m.self.Usage = *u
 }

@@ -23,6 +23,7 @@ type verdict struct {
 	until    protocol.Time // of the next try
 	failures int           // pauses
 	solos    int
+	closing  int // the last sums that it has led, as far as they had Plan.Closing
 
 	gain          gainTrial
 	gainIsUseless protocol.Time // until then
@@ -46,6 +47,8 @@ const (
 	judgedSteps = 16
 	// maxSlowness is the time of a step, in those of one machine, up to which sharing is worth keeping all peers current.
 	maxSlowness = 1.03
+	// minGainSpeed is the combined speed below which one peer's own result is worth more than the gain.
+	minGainSpeed = 4.0 / 3
 )
 
 // obstacle returns why the peers take whole batches, or "".
@@ -88,11 +91,22 @@ func (m *Machine) fastestStep() (least protocol.Duration) {
 	return least
 }
 
+// combinedSpeed returns the speed of all peers, in units of the fastest.
+func (m *Machine) combinedSpeed() (speed float64) {
+	fastest := m.fastestStep()
+	for _, l := range m.group {
+		if step := l.wholeStep(); step > 0 {
+			speed += float64(fastest) / float64(step)
+		}
+	}
+	return speed
+}
+
 // judge is called by a leader that has the sum of a plan.
 func (m *Machine) judge(p *Plan) {
 	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
 	m.countAbsence(hasRival, 1)
-	if !m.config.Forced && m.fastestStep() > 0 && m.self.Last != nil && len(p.Members) > 1 {
+	if !m.mustShare() && m.fastestStep() > 0 && m.self.Last != nil && len(p.Members) > 1 {
 		m.judgeSpeed(p)
 	}
 	p.Solo = m.grantSolo(p)
@@ -102,9 +116,10 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	took := float64(m.usualTime(p)) / float64(whole)
 	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
-	prefersGain := !pays && m.gainMayPay()
+	isSlower := took > maxSlowness
+	prefersGain := m.gainMayPay() && (!pays || isSlower && m.combinedSpeed() > minGainSpeed)
 	v.slow <<= 1
-	if prefersGain || took > maxSlowness {
+	if prefersGain || isSlower {
 		v.slow |= 1
 	}
 	switch {
@@ -112,7 +127,7 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	case !prefersGain && m.canTrainAlone():
 		m.self.WantsSolo = fmt.Sprintf("a shared step took %s, and one machine needs %s",
 			milliseconds(whole.Times(took)), milliseconds(whole))
-	case !pays:
+	case prefersGain || !pays:
 		m.pause("a shared step was not much shorter than a whole one")
 	}
 }
@@ -184,7 +199,7 @@ func (m *Machine) countAbsence(absent bool, steps int) {
 	if !absent {
 		m.verdict.absence = 0
 	}
-	if m.verdict.absence > maxAbsence && !m.config.Forced {
+	if m.verdict.absence > maxAbsence && !m.mustShare() {
 		m.giveUp("a peer's link cannot keep up with the steps")
 	}
 }

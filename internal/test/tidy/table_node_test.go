@@ -40,7 +40,7 @@ var nodeRules = map[string]importRule{
 	"node/internal/sums": {
 		may: []string{
 			"consensus/protocol", "internal/batches/summing", "internal/batches/gradient", "internal/frame", "internal/floats",
-			"internal/shm", "internal/disk",
+			"internal/shm", "internal/disk", "vec",
 		},
 		others: []string{"go.uber.org/zap"},
 		why:    "it gets streams and a trainer's connection, and knows neither the mesh nor the model",

@@ -26,6 +26,7 @@ func (r *Reporter) printDivision(last summing.Report) {
 	s, d, bits := &r.divisions, last.Division, last.Bits
 	text := describeDivision(d)
 	if last.Solo != "" {
+		d = protocol.Division{} // the block may still have had a sum
 		text = "the fastest peer trains at its own speed, and the others stand by: " + last.Solo
 	}
 	if d.Peers > 1 && bits != gradient.Exact {

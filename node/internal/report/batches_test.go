@@ -51,9 +51,10 @@ func TestAFirstDivisionOfRowsIsPrintedAtOnce(t *testing.T) {
 		Say: func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) },
 	}}
 	for _, peers := range []int{1, 3, 2, 3, 3, 3, 3} {
-		r.printDivision(protocol.Division{Portion: protocol.Portion{Of: 8}, Rows: true, Peers: peers}, gradient.Exact)
+		d := protocol.Division{Portion: protocol.Portion{Of: 8}, Rows: true, Peers: peers}
+		r.printDivision(summing.Report{Division: d, Bits: gradient.Exact})
 	}
-	r.printDivision(protocol.Division{Obstacle: "a reason"}, gradient.Exact)
+	r.printDivision(summing.Report{Division: protocol.Division{Obstacle: "a reason"}, Bits: gradient.Exact})
 	if want := []string{"batches    3 peers divide the 8 rows of each batch"}; !slices.Equal(said, want) {
 		t.Errorf("printed %q", said)
 	}

@@ -66,7 +66,7 @@ func TestALimitOfTheGainIsReportedOnlyOnceThePeersStopSharing(t *testing.T) {
 		r.printSamples(job.Status{Coverage: protocol.Coverage{Samples: 80, Parts: 8, Missing: "\xff"}})
 	}
 	shared := protocol.Division{Portion: protocol.Portion{Of: 4}, Peers: 2}
-	train(summing.Report{Division: shared, Bits: gradient.Exact})
+	train(summing.Report{Division: shared, Bits: gradient.Exact, Sums: summing.Sums{All: 1}})
 	train(summing.Report{Division: protocol.Division{Obstacle: "a link is too slow"}})
 	want := []string{
 		"samples    at least 30 of 80 were trained (37 %), as on one machine",

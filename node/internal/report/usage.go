@@ -17,10 +17,9 @@ type usage struct {
 	recent []summing.Report // of the last blocks
 	totals map[consensus.Peer]namedUsage
 
-	shared, rounded int           // blocks
-	fewestBits      gradient.Bits // of any
-	alone           int           // blocks of a solo
-	averaged        int           // blocks of whole batches that were averaged with other peers
+	sums     summing.Sums // a block may have several
+	alone    int          // blocks of a solo
+	averaged int          // blocks of whole batches that were averaged with other peers
 }
 
 type namedUsage struct {
@@ -49,13 +48,9 @@ func (r *Reporter) Sharing(last summing.Report) {
 }
 
 func (u *usage) count(last summing.Report, hasAveraged bool) {
+	u.sums = cmp.Or(last.Sums, u.sums)
 	switch wasShared := u.isShared(); {
 	case last.Division.Shared():
-		u.shared++
-		u.fewestBits = min(cmp.Or(u.fewestBits, last.Bits), last.Bits)
-		if last.Bits != gradient.Exact {
-			u.rounded++
-		}
 	case last.Solo != "":
 		u.alone++
 	case last.Division.Obstacle != "" || hasAveraged && !wasShared && !u.isSolo(): // the mix is that of the block before
@@ -69,7 +64,7 @@ func (u *usage) isShared() bool { return u.bits() > 0 }
 func (u *usage) isSolo() bool { return len(u.recent) > 0 && u.recent[len(u.recent)-1].Solo != "" }
 
 // sharedAll reports whether the peers have shared batches, and have never averaged their models instead.
-func (u *usage) sharedAll() bool { return u.shared > 0 && u.averaged == 0 }
+func (u *usage) sharedAll() bool { return u.sums.All > 0 && u.averaged == 0 }
 
 func (u *usage) bits() gradient.Bits {
 	if len(u.recent) == 0 {
@@ -107,17 +102,18 @@ func (r *Reporter) printUsage() {
 
 func (u *usage) method() string {
 	switch {
-	case u.shared == 0:
+	case u.sums.All == 0:
 		return "approximate: the peers averaged their models"
 	case u.averaged > 0:
-		return fmt.Sprintf("approximate: the peers shared %s, and otherwise averaged their models", counted(u.shared, "step"))
-	case u.rounded > 0:
+		return fmt.Sprintf("approximate: the peers shared %s, and otherwise averaged their models",
+			counted(u.sums.All, "step"))
+	case u.sums.Rounded > 0:
 		return fmt.Sprintf("compressed: %d of %d sums of gradients had as few as %d bits; train.min_bits=32 makes all exact",
-			u.rounded, u.shared, u.fewestBits)
+			u.sums.Rounded, u.sums.All, u.sums.FewestBits)
 	}
 	if u.alone > 0 {
 		return fmt.Sprintf("exact: the peers summed their gradients in float32 for %s, and otherwise each trained alone",
-			counted(u.shared, "step"))
+			counted(u.sums.All, "step"))
 	}
 	return "exact: the peers summed their gradients in float32"
 }

@@ -19,6 +19,7 @@ func TestTheRowsShowTheLastStepsAndTheSummaryTheWorst(t *testing.T) {
 		Say: func(string, ...any) {},
 	}}
 	total := summing.Usage{Waiting: 1000}
+	var sums summing.Sums
 	share := func(steps int, bits gradient.Bits) {
 		for range steps {
 			total.Steps++
@@ -27,7 +28,9 @@ func TestTheRowsShowTheLastStepsAndTheSummaryTheWorst(t *testing.T) {
 			total.Waiting += 2
 			total.Exchanging++
 			d := protocol.Division{Portion: protocol.Portion{Of: 4}, Peers: 4}
-			r.Sharing(summing.Report{Division: d, Bits: bits, Usage: map[protocol.Peer]summing.Usage{"b": total}})
+			sums.Add(bits)
+			usage := map[protocol.Peer]summing.Usage{"b": total}
+			r.Sharing(summing.Report{Division: d, Bits: bits, Sums: sums, Usage: usage})
 		}
 	}
 	expect := func(method, row string) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"testing"
 
 	"go.uber.org/zap"
@@ -17,6 +18,7 @@ import (
 	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/internal/frame"
 	"github.com/starling-ml/starling/internal/shm"
+	"github.com/starling-ml/starling/vec"
 )
 
 // linkedHubs returns the hubs of some neighbours. Each has its own folder for shared memory.
@@ -156,7 +158,12 @@ func (c *client) upload(values []float32, bits gradient.Bits, end int) {
 	for first := 0; first < end; first += count {
 		part := c.shape.Slice(first, count)
 		blob, fields := make([]byte, part.Bytes(c.code(bits))), map[string]any{"repeats": true, "work": 1e9}
-		gradient.Encode(blob, part, values[first:][:part.Size], c.code(bits))
+		source := values[first:][:part.Size]
+		if c.memory != nil && c.passage.Plain { // the agent undoes a factor
+			source = slices.Concat(vec.Scaled(4, source[:part.Coded]), source[part.Coded:])
+			fields["scale"] = 0.25
+		}
+		gradient.Encode(blob, part, source, c.code(bits))
 		kind := "part"
 		if first+part.Size == c.shape.Size {
 			kind = "submit"

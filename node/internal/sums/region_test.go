@@ -28,7 +28,11 @@ func mustBeEmpty(t *testing.T, folder string) {
 
 func TestEveryPassageGivesTheSumWhileBuffersAreRecycled(t *testing.T) {
 	t.Parallel()
-	const steps = 100 // more than a log keeps
+	const logged, inRound = 64, 8 // vectors at most
+	steps := 100                  // each needs two and a half
+	if testing.Short() {
+		steps = 10
+	}
 	for name, other := range map[string]*passage{"coded": {Values: 64 * gradient.Block}, "socket": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -51,7 +55,7 @@ func TestEveryPassageGivesTheSumWhileBuffersAreRecycled(t *testing.T) {
 			mustBeEmpty(t, h.Memory)
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			if vectors := (len(h.pool.loans) + len(h.pool.free)) / 47; vectors == 0 || vectors > steps/2 {
+			if vectors := (len(h.pool.loans) + len(h.pool.free)) / 47; vectors == 0 || vectors > logged+inRound {
 				t.Errorf("the pool has buffers for %d vectors after %d steps", vectors, steps)
 			}
 		})

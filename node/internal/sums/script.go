@@ -24,6 +24,7 @@ type request struct {
 
 	Memory *passage `json:"memory"` // in the first begin
 	Shared *place   `json:"shared"` // replaces the blob of part and submit
+	Scale  *float32 `json:"scale"`  // a factor on the plain values there that may be rounded
 	// Overflows says that the agent should not take a value that is not finite for a fault.
 	Overflows bool `json:"overflows"`
 }
@@ -40,6 +41,7 @@ type script struct {
 
 	in     io.Reader
 	upload upload
+	scaled [tile]float32 // see takePlain
 
 	writing sync.Mutex
 	out     io.Writer
@@ -108,14 +110,14 @@ func (s *script) handlePart(r request, blob int) error {
 		s.resetUpload()
 		s.Tell(summing.Part{Again: true})
 	}
-	if err := s.take(r.Shared, blob); err != nil || r.Shared == nil {
+	if err := s.take(r, blob); err != nil || r.Shared == nil {
 		return err
 	}
 	return s.write(slotMessage{Action: "free"})
 }
 
 func (s *script) handleSubmit(r request, blob int) error {
-	if err := s.take(r.Shared, blob); err != nil {
+	if err := s.take(r, blob); err != nil {
 		return err
 	}
 	r.Submit.Data = s.upload.last()
@@ -133,19 +135,19 @@ func (s *script) returnCredit() {
 }
 
 // take adds the values of a message to the upload.
-func (s *script) take(shared *place, blob int) error {
+func (s *script) take(r request, blob int) error {
 	if s.region != nil && blob > 0 {
 		return fmt.Errorf("%w: it has a blob, although the script has mapped the shared memory", ErrRequest)
 	}
-	if shared == nil {
+	if r.Shared == nil {
 		return s.takeCoded(s.in, blob)
 	}
-	data, err := s.region.at(*shared)
+	data, err := s.region.at(*r.Shared)
 	switch {
 	case err != nil:
 		return err
 	case s.region.Plain:
-		return s.takePlain(data)
+		return s.takePlain(data, r.Scale)
 	}
 	return s.takeCoded(bytes.NewReader(data), len(data))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/floats"
+	"github.com/starling-ml/starling/vec"
 )
 
 // upload cuts the vector of a task into the machine's chunks as it arrives. The last one waits for the submit.
@@ -91,8 +92,13 @@ func (s *script) takeCoded(in io.Reader, size int) error {
 	return err
 }
 
-// takePlain codes some values in float32.
-func (s *script) takePlain(data []byte) error {
+// tile is the number of values that stay in the first cache between their scaling and their coding.
+const tile = 16 * gradient.Block
+
+var zeros [tile]float32
+
+// takePlain codes some values in float32. scale may be nil.
+func (s *script) takePlain(data []byte, scale *float32) error {
 	u := &s.upload
 	values, _ := floats.View(data) // region.at has checked the alignment
 	endsInBlock := len(values)%gradient.Block != 0 && u.first+u.taken+len(values) < u.shape.Coded
@@ -101,9 +107,18 @@ func (s *script) takePlain(data []byte) error {
 	}
 	for len(values) > 0 && !u.isComplete() {
 		s.openChunk()
-		shape := u.chunkShape().Slice(u.taken, len(values))
+		shape := u.chunkShape().Slice(u.taken, min(len(values), tile))
 		coded, room := codedPart(shape), u.chunk[u.filled:][:shape.Bytes(u.bits)]
-		isFinite := gradient.Encode(room[:coded.Bytes(u.bits)], coded, values[:coded.Size], u.bits)
+		source := values[:coded.Size]
+		if scale != nil {
+			scaled := s.scaled[:coded.Size]
+			if inPlace, aligned := floats.View(room); aligned && u.bits == gradient.Exact { // Encode then only checks
+				scaled = inPlace[:coded.Size]
+			}
+			vec.Combine(scaled, zeros[:coded.Size], *scale, source)
+			source = scaled
+		}
+		isFinite := gradient.Encode(room[:coded.Bytes(u.bits)], coded, source, u.bits)
 		copy(room[coded.Bytes(u.bits):], floats.Bytes(values[coded.Size:]))
 		u.hasOverflow = u.hasOverflow || !isFinite
 		u.filled += len(room)
