@@ -15,8 +15,10 @@ class Run:
     def __init__(self, advance, start, tasks=None):
         self.tasks = tasks
         self.offers = []
+        self.submits = []
         self.states = []  # that the script has given, if gives is set
         self.gives = False
+        self.skips_turns = False
         self.peers = 1  # of which the script is the last
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
@@ -39,6 +41,7 @@ class Run:
             if "probe" not in fields:
                 return {"action": "describe"}
         else:
+            self.submits.append(fields)
             self.sum = self.sum + np.frombuffer(b"".join([*self.parts, blob]), np.float32)
         self.parts = []
         if self.left and fields.get("repeats", True):
@@ -57,7 +60,7 @@ class Run:
             self.parts = [] if again else [*self.parts, bytes(blob)]
 
     def talk(self, a):
-        sharing = {"sharing": True, "sums": True} if self.tasks else {}
+        sharing = {"sharing": True, "sums": True, "skips_turns": self.skips_turns} if self.tasks else {}
         self.copied = a.welcome(clocked=True, result="", **sharing)["parameters"] == "copied"
         a.turn(step=self.count(), clock=self.clock, advance=1, gain=1, **self.data())
         while (body := a.link.read()[0])["kind"] != "bye":

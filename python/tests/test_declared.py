@@ -12,6 +12,7 @@ import starling
 import torch
 from clocked import always, clocked
 from starling._auto import command
+from starling._declared import steps
 from starling._declared.course import Course
 from starling._declared.loop import Loop, scaler_class
 from starling._declared.models import Calls
@@ -39,6 +40,7 @@ def install(monkeypatch, tmp_path):
     monkeypatch.setenv(command.OWNER, "")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("time.sleep", lambda _: None)
+    monkeypatch.setattr(steps, "TIMED_STEPS", 0)
     loop = Loop(is_sum=False)
     yield loop.install
     loop._calls.close()
@@ -61,6 +63,35 @@ def test_a_peer_that_gets_all_rows_has_the_lone_result(install, tmp_path, monkey
     assert result["weights"] == pytest.approx(expected["weights"], abs=1e-6)
     assert result["trained"] == expected["trained"]
     assert [step["batch"]["position"] for step in run.steps] == list(range(1, len(run.steps) + 1))
+
+
+@pytest.mark.parametrize("answer", [[(0, 16)], {"action": "alone", "steps": 5}])
+def test_short_steps_have_a_common_turn_until_the_end_of_their_epoch(install, tmp_path, monkeypatch, answer):
+    expected = run_script("")
+    install()
+    monkeypatch.setattr(steps, "MIN_INTERVAL", 1e6)
+    monkeypatch.setattr(steps, "MAX_INTERVAL", 1e6)
+    with clocked(tmp_path, monkeypatch, tasks=lambda _: answer) as run:
+        run.skips_turns = True
+        result = run_script("")
+    assert result["weights"] == pytest.approx(expected["weights"], abs=1e-6)
+    positions = [step["batch"]["position"] for step in run.steps]
+    assert positions == list(itertools.accumulate(step["steps"] for step in run.steps))
+    if isinstance(answer, dict):
+        assert ([offer["step"] for offer in run.offers], positions[-1]) == (list(range(0, 38, 5)), 38)
+    else:
+        assert positions == [1, 12, 25, 38]
+
+
+def test_the_first_shared_steps_time_whole_batches_and_submit_their_share(install, tmp_path, monkeypatch):
+    expected = run_script("")["trained"]
+    install()
+    monkeypatch.setattr(steps, "TIMED_STEPS", 2)
+    with clocked(tmp_path, monkeypatch, tasks=always((4, 4))) as run:
+        trained = run_script("")["trained"]
+    assert trained[:56] == expected[:48] + expected[52:56] + expected[68:72]
+    assert [submit["whole"] for submit in run.submits[:3]] == [True, True, False]
+    assert run.steps[2]["batch"]["missed"] == 3 * 12
 
 
 def test_a_peer_trains_its_rows_and_evaluates_all(install, tmp_path, monkeypatch):

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 
 class Overhead:
@@ -25,6 +28,15 @@ class Overhead:
         self._depth -= 1
         if not self._depth:
             self._total += time.perf_counter_ns() - self._entered
+
+    def of(self, function: Callable[..., T]) -> Callable[..., T]:
+        """Return a function that runs inside the context."""
+
+        def inside(*args: Any) -> T:
+            with self:
+                return function(*args)
+
+        return inside
 
     def script_time(self) -> int:
         """Read a clock that stands still inside the context."""

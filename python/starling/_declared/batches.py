@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any
@@ -16,6 +16,7 @@ from typing import Any
 import torch
 
 from .._auto.command import refuse
+from .._clock.overhead import overhead
 from .._hooks.fetching import Draw, Guess
 from .._session import verification
 from .._session.generators import global_states
@@ -42,6 +43,7 @@ class Batches:
         self._asked: list[Pass] = []  # for a batch, since the last backward pass
         self._steps: Steps | None = None  # at the last batch that may have been for training
         self._cut = UNCUT  # of the last batch for training
+        self._first_divided: Callable[[], Any] | None = None  # returns a tensor of that batch while it exists
 
     @property
     def has_trained(self) -> bool:
@@ -64,8 +66,9 @@ class Batches:
             return self._end(this, steps)
         portion = whole(drawn.size)
         if steps and drawn.size and drawn.has_samples:
-            self.order.note(drawn)
-            own = steps.portion(drawn.size)
+            with overhead:
+                self.order.note(drawn)
+                own = steps.portion(drawn.size, self._ahead[this.loader] > 0)
             self._cut = own.cut
             portion = own if self.skips.admits(own) else portion
             if drawn.collated and portion.rows not in drawn.collated:  # a slow step would change the portions again
@@ -78,7 +81,16 @@ class Batches:
             return drawn.collate([*this.take_withheld(), *drawn.read(portion.rows)])
         if not this.trains and portion.is_divided:
             this.withheld.append(partial(drawn.read, [row for row in range(drawn.size) if row not in portion.rows]))
-        return drawn.batch(portion.rows)
+        batch = drawn.batch(portion.rows)
+        if portion.is_divided and self._first_divided is None:
+            tensor = _first_tensor(batch)
+            self._first_divided = (lambda: None) if tensor is None else weakref.ref(tensor)
+        return batch
+
+    def holds(self) -> dict[str, Any]:
+        """Return fields for the offer. A batch that is divided for a later step never gets its other rows."""
+        keeps = self._first_divided is None or self._first_divided() is not None  # as itertools.cycle does
+        return {"times_whole": True, "ahead": max(self._ahead.values(), default=0), "keeps": keeps}
 
     def guess(self, this: Pass) -> Guess | None:
         """Return what a worker should collate of a later batch. A wrong guess costs only time.
@@ -146,6 +158,14 @@ class Batches:
 
 def _collate_nothing(*_: Any) -> dict[range, Any]:
     return {}
+
+
+def _first_tensor(batch: Any) -> Any:
+    if isinstance(batch, Mapping):
+        batch = list(batch.values())
+    if isinstance(batch, (list, tuple)):
+        return next((tensor for tensor in map(_first_tensor, batch) if tensor is not None), None)
+    return batch if isinstance(batch, torch.Tensor) else None
 
 
 class Reader:

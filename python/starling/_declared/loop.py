@@ -44,7 +44,7 @@ class Loop:
     def __init__(self, is_sum: bool, may_attach: Callable[[], bool] = command.may_attach) -> None:
         self._is_sum = is_sum
         self._may_attach = may_attach
-        self._batches = Batches(self._before_batch)
+        self._batches = Batches(overhead.of(self._before_batch))
         self._calls = Calls()
         self._doubts = Doubts()
         self._engines = Engines(self._sum)
@@ -61,7 +61,7 @@ class Loop:
         """Patch PyTorch."""
         around(torch.optim.Optimizer, "__init__", self._create_optimizer)
         around(scaler_class(), "scale", self._scale)
-        follows = backward.follow(self._after_backward, self._before_backward) is not None
+        follows = backward.follow(overhead.of(self._after_backward), overhead.of(self._before_backward)) is not None
         self._is_patched = follows and fetching.intercept(self._reader_of) and gradients.before_use((), self._sum)
         gradients.release()
 
@@ -111,8 +111,7 @@ class Loop:
             self._turn(steps)
             engine = self._engines.current
             is_scaled = self._scales or engine is not None and engine.fp16_enabled()
-            with overhead:
-                steps.before_backward(portion, loss, is_loss=getattr(loss, "numel", int)() == 1 and not is_scaled)
+            steps.before_backward(portion, loss, is_loss=getattr(loss, "numel", int)() == 1 and not is_scaled)
 
     def _after_backward(self) -> None:
         self._is_in_backward = False
@@ -149,7 +148,7 @@ class Loop:
     def _create_optimizer(self, original: Callable[..., None], optimizer: Any, *args: Any, **options: Any) -> None:
         original(optimizer, *args, **options)
         if self._applies():
-            step.replace(optimizer, self._before_step, self._after_step)
+            step.replace(optimizer, overhead.of(self._before_step), overhead.of(self._after_step))
 
     def _stepping(self) -> list[Any]:
         """Return the optimizers that have stepped, and still exist."""
@@ -167,7 +166,7 @@ class Loop:
             self._check_engine(engine, optimizer)
         elif steps := self._steps:
             self._sum()
-            if any(p.grad is not None and id(p) not in steps.ids for p in parameters_of(optimizer)):
+            if any(p.grad is not None for p in parameters_of(optimizer) if id(p) not in steps.ids):
                 self._leave(steps)
             elif steps.is_replaced:  # the script may evaluate or save before the step's turn
                 steps.sharing.exchange_state()
@@ -212,6 +211,7 @@ class Loop:
         self._steps = steps = joining.join(model, engine, optimizers, this.start, self._is_sum)
         self._is_aside = False
         steps.sharing.describe = lambda _: self._batches.order.describe()
+        steps.sharing.holds = self._batches.holds
         atexit.register(self._finish, steps)
 
     def _leave(self, steps: Steps) -> None:

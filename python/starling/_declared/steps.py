@@ -7,9 +7,9 @@ from collections.abc import Callable
 from statistics import fmean
 from typing import Any
 
-from .._clock.overhead import overhead
 from .._devices.shards import is_sharded
 from .._loops.gain import GradientScale
+from .._session import verification
 from .._summing.instruction import Action
 from .._summing.sharing import Sharing
 from .._summing.step import Batch, Layout, Piece, SharedStep, Step
@@ -18,7 +18,9 @@ from .course import Course
 from .passes import Portion, portion_of, whole
 
 MAX_PARTS = 4096  # of a step; each needs a value in the vector
-TURN_INTERVAL = 0.1  # seconds; shorter steps have a common turn
+TIMED_STEPS = 2  # the first shared ones keep their batches whole, and so show the time of one machine
+# Short steps have a common turn of the agent. It may take TURN_SHARE of their time, within these seconds.
+TURN_SHARE, MIN_INTERVAL, MAX_INTERVAL = 0.01, 0.1, 1.0
 
 
 class Steps:
@@ -46,14 +48,17 @@ class Steps:
         self._deferred = 1.0  # see _weigh
         self._course = Course(optimizers)
         self._number = 0
+        self._timed_steps = 0 if verification.is_wanted() else TIMED_STEPS
         self._unreported = 0  # steps since the last turn
-        self._turned = 0.0  # the time of that
+        self._was_shared = False  # the last complete step
+        self._turn_due = 0.0  # the time of the next
         self._step: Step | None = None
         self._piece = Piece(0, range(0), 1)  # of that step; it has no parts if the step does not need this peer
         self._shares: list[float] = []  # of the batches of its backward passes
         self._losses: list[Any] = []
         self._earlier: list[Any] = []  # the gradients before the first of those
         self._is_timed = False  # the step has begun before its first forward pass
+        self._is_partial = False  # the step has no sum, and yet a batch with only this peer's rows
         self.is_summed = False
         self.has_had_gradients = engine is not None  # a backward pass has reached the parameters
         self.lacks_rows = False  # the last sum did not cover its batches
@@ -72,23 +77,24 @@ class Steps:
         if self._step is not None:
             self._step.resume_work()
             return
-        with overhead:
-            gradients = self._take_gradients()  # the script may still read them, so the step must leave them alone
-            self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
-            self._add_gradients(gradients)
+        # The script may still read its gradients, so a shared step must leave them alone.
+        gradients = [] if self.sharing.stays_alone else self._take_gradients()
+        self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
+        self._add_gradients(gradients)
         (piece,) = step.task
         step.begin_work(piece)
         self._is_timed = True
         is_needed = not isinstance(step, SharedStep) or step.answer.action is Action.TRAIN
         self._piece = piece if is_needed else piece._replace(parts=range(0))
 
-    def portion(self, size: int) -> Portion:
-        """Return this peer's rows of a batch."""
+    def portion(self, size: int, is_ahead: bool) -> Portion:
+        """Return this peer's rows of a batch, which may be for a later step."""
         self.begin()
         self._course.count_batch()
-        if not isinstance(self._step, SharedStep):
+        step = self._step
+        if not isinstance(step, SharedStep) or self._number < self._timed_steps or is_ahead and step.answer.closing:
             return whole(size)
-        parts = self._piece.parts
+        parts = range(0) if is_ahead and step.answer.spare else self._piece.parts  # a later sum would count them twice
         return portion_of(size, range(parts[0], parts[-1] + 1) if parts else range(0), self._piece.of, self._least)
 
     def discard_time(self) -> None:
@@ -105,14 +111,18 @@ class Steps:
             self.begin()
             self._is_timed = False
         self._modes = self._current_modes()
-        if not self._shares:
+        if not self._shares and isinstance(self._step, SharedStep):
             self._earlier = self._take_gradients()
         if not isinstance(self._step, SharedStep):  # the batch was divided while it was read ahead
             share = 1.0
+            self._is_partial |= portion.is_divided
+            self.sharing.replica.counts.missed += portion.of - len(portion.rows)
         elif portion.is_common:
             share = self._piece.share
         else:
             share = portion.share
+        if isinstance(self._step, SharedStep):
+            self._step.has_all_rows = portion.is_common and (self._step.has_all_rows or not self._shares)
         factor = share / portion.size if self._is_sum else share
         self._weigh(roots, factor)
         self._shares.append(share)
@@ -121,6 +131,8 @@ class Steps:
 
     def _weigh(self, roots: Any, factor: float) -> None:
         """The passes of a step usually have one factor. The vector then applies it, and no parameter needs a hook."""
+        if not self._piece.parts:  # the step discards these gradients
+            return
         if not self._shares:
             self._deferred = 1.0
             is_local = self.mesh.ranks == 1 and not self._scales_losses  # no collective precedes the vector
@@ -171,7 +183,8 @@ class Steps:
             self._course.follow(step.tallies)
         if loss is not None and not self.is_replaced:
             self.mesh.log(loss=sum(step.losses) if isinstance(step, SharedStep) else loss)
-        self.lacks_rows = isinstance(step, SharedStep) and step.lacks_parts
+        self.lacks_rows = step.lacks_parts if isinstance(step, SharedStep) else self._is_partial
+        self._is_partial = False
         self._add_gradients(self._earlier)
         self._earlier = []
         self.is_summed = True
@@ -189,13 +202,14 @@ class Steps:
         """End a step that is complete. By now all optimizers have used its gradient."""
         if not self.is_summed:
             return
+        is_shared = isinstance(self._step, SharedStep)
+        is_news, self._was_shared = is_shared != self._was_shared, is_shared
         self.is_summed = False
         self._step = None
         self._number += 1
         self._unreported += 1
-        with overhead:
-            if time.monotonic() >= self._turned + TURN_INTERVAL or not self.sharing.skip_turn():
-                self._report()
+        if is_news or time.monotonic() >= self._turn_due or not self.sharing.skip_turn():
+            self._report()
 
     def end(self) -> None:
         """Give the agent a turn for all complete steps."""
@@ -207,9 +221,11 @@ class Steps:
     def _report(self) -> None:
         steps, self._unreported = self._unreported, 0
         if steps:
+            began = time.monotonic()
             self.mesh.push(steps=steps)
             self.mesh.pull()
-            self._turned = time.monotonic()
+            now = time.monotonic()
+            self._turn_due = now + min(max((now - began) / TURN_SHARE, MIN_INTERVAL), MAX_INTERVAL)
 
     def _take_gradients(self) -> list[Any]:
         gradients = [p.grad for p in self._parameters]

@@ -12,7 +12,7 @@ import pickle
 import weakref
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import Any, ClassVar, NamedTuple, Protocol
 
@@ -184,6 +184,8 @@ class _Tap:
         self.reader = reader
         self._watch = weakref.ref(iterator, lambda _: reader.leave())
         self.indexes: deque[Any] = deque()  # that have been drawn for batches which are yet to come
+        self.may_draw = True  # the next indexes may need the global random numbers, which take long to exchange
+        self._draws_once = _draws_once(iterator._index_sampler)
         self._collate = iterator._collate_fn
         may_train = torch.is_grad_enabled() or iterator._persistent_workers
         self._batches = bool(iterator._auto_collation and may_train)  # it defers their collation
@@ -208,6 +210,7 @@ class _Tap:
 
     def record(self, indexes: Any) -> Any:
         """Note the indexes of a batch, and return what the iterator should use for them."""
+        self.may_draw = not self._draws_once
         if self._has_indexes:
             self.indexes.append(list(indexes) if self._batches else [indexes])  # a sampler may refill one list
         return _Task(indexes, self.reader.guess()) if self._has_tasks else indexes
@@ -215,6 +218,14 @@ class _Tap:
     def _finish(self, samples: Any) -> Any:
         batch = self._collate(samples)
         return _pin(batch) if self._pins else batch
+
+
+def _draws_once(batches: Any) -> bool:
+    """Report whether a sampler of batches uses the global random numbers at most for the first batch of a pass."""
+    data = torch.utils.data
+    sampler: Any = batches.sampler if type(batches) is data.BatchSampler else None
+    is_plain = type(sampler) in (data.SequentialSampler, data.RandomSampler, data.DistributedSampler)
+    return is_plain and getattr(sampler, "generator", None) is not torch.default_generator
 
 
 def _read(fetcher: Any, indexes: list[Any], rows: Sequence[int]) -> Any:
@@ -238,6 +249,7 @@ def intercept(reader_of: Callable[[Any], Reader | None]) -> bool:
         if (tap := getattr(iterator, TAP, None)) is None:
             return original(iterator, *args, **options)
         tap.indexes.clear()
+        tap.may_draw = True
         tap.reader.restart()
         with tap.reader.drawing():
             original(iterator, *args, **options)
@@ -245,7 +257,7 @@ def intercept(reader_of: Callable[[Any], Reader | None]) -> bool:
     def next_index(original: Callable[[Any], Any], iterator: Any) -> Any:
         if (tap := getattr(iterator, TAP, None)) is None:
             return original(iterator)
-        with tap.reader.drawing():
+        with tap.reader.drawing() if tap.may_draw else nullcontext():
             indexes = original(iterator)
         return tap.record(indexes)
 

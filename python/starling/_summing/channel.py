@@ -143,6 +143,8 @@ class Channel:
             return self._bytes(size)
         self._slot = (first + self._slot_bytes) % len(self._memory)
         fields["shared"] = {"offset": first, "bytes": size}
+        if self.is_plain and self.vector.factor != 1:
+            fields["scale"] = self.vector.factor
         return b""
 
     def _bytes(self, size: int) -> Any:

@@ -12,6 +12,7 @@ from . import codes
 # The values in a bucket. On the host it stays in the cache, and on a device it pays for its kernels.
 HOST_BUCKET = 1 << 19
 DEVICE_BUCKET = 1 << 21
+MANY_BUCKETS = 16  # on the host; a longer gradient has larger ones, which need fewer messages
 
 
 class Span(NamedTuple):
@@ -19,7 +20,7 @@ class Span(NamedTuple):
 
     parameter: int
     first: int  # in the gradient
-    count: int
+    length: int
     ends: bool  # it has the gradient's last value
     padding: int  # the zeros that follow it
 
@@ -37,7 +38,10 @@ class Gradients:
     def __init__(self, parameters: list[Any]) -> None:
         self.parameters = parameters
         self.size = 0
-        self.limit = HOST_BUCKET if parameters[0].device.type == "cpu" else DEVICE_BUCKET
+        self.limit = DEVICE_BUCKET
+        if parameters[0].device.type == "cpu":
+            is_long = sum(p.numel() for p in parameters) > MANY_BUCKETS * HOST_BUCKET
+            self.limit = 2 * HOST_BUCKET if is_long else HOST_BUCKET
         spans: dict[int, list[Span]] = {}
         for i, p in enumerate(parameters):
             first, padding = 0, -p.numel() % codes.BLOCK
@@ -48,7 +52,7 @@ class Gradients:
                 spans.setdefault(number, []).append(Span(i, first, count, ends, padding if ends else 0))
                 first += count
             self.size += first + padding
-        self.buckets = [Bucket(min(self.limit, self.size - number * self.limit), each) for number, each in spans.items()]
+        self.buckets = [Bucket(min(self.limit, self.size - i * self.limit), each) for i, each in spans.items()]
         self._flat: Any = None  # the gradient that continues in the next bucket
         self._paddings: dict[tuple[Any, Any, int], Any] = {}
 
@@ -58,17 +62,20 @@ class Gradients:
 
     def gather(self, bucket: Bucket, out: Any) -> None:
         """Copy a bucket with one kernel. The calls must begin with the first bucket, and skip none."""
-        device, pieces = out.device, []
-        for i, first, count, ends, padding in bucket.spans:
-            if first == 0:
-                self._flat = _flattened(self.parameters[i].grad)
-            piece = self._flat if self._flat is None or first == 0 and ends else self._flat[first : first + count]
-            pieces.append(out.new_zeros(count) if piece is None else piece.to(device))
-            if padding:
-                pieces.append(self._padding(pieces[-1].dtype, device, padding))
-            if ends:
-                self._flat = None
-        torch.cat(pieces, out=out)
+        device, pieces, flat = out.device, [], self._flat
+        with torch.no_grad():
+            for i, first, count, ends, padding in bucket.spans:
+                if first == 0:
+                    flat = _flattened(self.parameters[i].grad)
+                if flat is None:
+                    piece = out.new_zeros(count)
+                else:
+                    piece = flat if first == 0 and ends else flat[first : first + count]
+                pieces.append(piece if piece.device == device else piece.to(device))
+                if padding:
+                    pieces.append(self._padding(piece.dtype, device, padding))
+            self._flat = None if bucket.spans[-1].ends else flat
+            torch.cat(pieces, out=out)
 
     def _padding(self, dtype: Any, device: Any, count: int) -> Any:
         key = dtype, device, count
@@ -78,14 +85,15 @@ class Gradients:
 
     def scatter(self, bucket: Bucket, values: Any) -> None:
         """Overwrite the gradients in a bucket, and make them dense. The buckets may come in any order."""
-        sizes = [size for span in bucket.spans for size in (span.count, span.padding)]
-        copy_all(self.views(bucket), values.split(sizes)[::2])
+        sizes = [size for span in bucket.spans for size in (span.length, span.padding)]
+        with torch.no_grad():
+            copy_all(self.views(bucket), values.split_with_sizes(sizes)[::2])
 
     def views(self, bucket: Bucket) -> list[Any]:
         """Return the values of each span. Their gradients become dense and contiguous."""
         views = []
         for i, first, count, ends, _ in bucket.spans:
-            flat = _contiguous_gradient(self.parameters[i]).view(-1)
+            flat = _flat_gradient(self.parameters[i])
             views.append(flat if first == 0 and ends else flat[first : first + count])
         return views
 
@@ -104,13 +112,14 @@ class Gradients:
 def _flattened(gradient: Any) -> Any:
     if gradient is None:
         return None
-    return (gradient.to_dense() if gradient.is_sparse else gradient).detach().reshape(-1)
+    return (gradient.to_dense() if gradient.is_sparse else gradient).flatten()
 
 
-def _contiguous_gradient(p: Any) -> Any:
+def _flat_gradient(p: Any) -> Any:
+    """Return a view of a parameter's gradient, after making that dense and contiguous."""
     gradient = p.grad
     if gradient is None:
         gradient = p.grad = torch.zeros(p.shape, dtype=p.dtype, device=p.device)
     elif gradient.is_sparse or not gradient.is_contiguous():
         gradient = p.grad = _flattened(gradient).contiguous().view(p.shape)
-    return gradient.detach()
+    return gradient.flatten()

@@ -35,6 +35,8 @@ class Instruction(NamedTuple):
     head: Head = Head()
     give: bool = False  # another peer needs the state after the step
     own_data: bool = False  # the same index may mean another sample at other peers
+    spare: bool = False  # other peers train the rows of the task too
+    closing: bool = False  # the peers are about to train alone, so a batch for a later step must stay whole
     steps: int = 1  # that the script trains alone before it asks again
     state: Any = b""  # to load
 
@@ -43,12 +45,13 @@ class Instruction(NamedTuple):
         """Return the instruction in a message."""
         task, head = body.get("task", {}), body.get("head", {})
         first = task.get("first", 0)
+        plain = "bits", "calls", "trims", "give", "own_data", "spare", "closing", "steps"
         return Instruction(
             Action(body["action"]),
             task=range(first, first + task.get("count", 0)),
             head=Head(head.get("step", 0), head.get("depth", 0)),
             state=state,
-            **{name: body[name] for name in ("bits", "calls", "trims", "give", "own_data", "steps") if name in body},
+            **{name: body[name] for name in plain if name in body},
         )
 
     @property

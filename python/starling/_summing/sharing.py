@@ -56,13 +56,14 @@ class Sharing:
         self.offers = mesh.session.clock.reading.sharing
         self.sizes: Callable[[Batch], Any] = lambda _: None  # reads a batch early, and returns the tokens of its rows
         self.describe: Callable[[Batch], tuple[int, list[float]]] = self._describe  # a pass, and its samples
+        self.holds: Callable[[], dict[str, Any]] = dict  # the fields of the offer about batches that it has divided
         self._holders: list[Any] = []  # see open
         self.averaged: Holders | None = None  # None if the loop divides its tasks among its ranks
         self._comparison: Comparison | None = None
         self._upload: Upload | None = None
         self._standing = Standing()
         self._skipped: dict[str, Any] = {}  # the fields of the last step, if it has had no turn
-        self._last: tuple[int, SharedStep] | None = None  # the script's time when the last step began, if it was shared
+        self._asked: tuple[int, Step] | None = None  # the script's time when it last asked for a step, and that step
 
     def open(self, holders: list[Any] | None = None, engine: Any = None) -> None:
         """Prepare to share the loop's batches, unless it has declined. engine is that of DeepSpeed, if the loop has it.
@@ -133,15 +134,19 @@ class Sharing:
         self._session.sharing = self
         self.step = step
         self.common = step.common
-        self._last = (overhead.script_time(), step) if isinstance(step, SharedStep) else None
         return step
+
+    @property
+    def stays_alone(self) -> bool:
+        """Whether the agent has told the script to train the next step by itself too."""
+        return self._standing.stays_alone
 
     def skip_turn(self) -> bool:
         """End a step without the agent's turn, if that allows it. The next turn must then count the step too."""
         step = self.step
         has_sum = isinstance(step, SharedStep) and step.answer.action is Action.APPLY
         is_allowed = self._session.clock.reading.skips_turns and self._mesh.ranks == 1 and not verification.is_wanted()
-        if not is_allowed or not (has_sum or self._standing.stays_alone):
+        if not is_allowed or not (has_sum or self.stays_alone):
             return False
         self._skipped = self.before_turn()
         return True
@@ -178,7 +183,9 @@ class Sharing:
         if self._standing.stays_alone:
             self._standing.step_alone()
             return Step(batch, common=True)
-        return self._offer(batch, copy)
+        step = self._offer(batch, copy)
+        self._asked = overhead.script_time(), step
+        return step
 
     def _seed(self, batch: Batch) -> str:
         return f"{self.order.key} {self._session.clock.origin + batch.number}"
@@ -218,7 +225,7 @@ class Sharing:
         min_bits = codes.EXACT if verification.compares() else self.replica.min_bits()
         coding = {"size": vector.size, "coded": vector.gradients.size, "min_bits": min_bits}
         fields: dict[str, Any] = {
-            "offer": {**batch.layout._asdict(), **course, **coding},
+            "offer": {**batch.layout._asdict(), **course, **coding, **self.holds()},
             "step": clock.origin + batch.number,
             "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
             "depth": self.replica.counts.depth,
@@ -230,18 +237,19 @@ class Sharing:
                 fields["sizes"] = self.sizes(batch)
                 wait_for(local(self.replica.parameters[0]))
             fields["probe"] = {**self.replica.probe(), "data": data, "pass": this_pass}
-            fields["own"] = self._own_time()
+        fields["own"] = self._own_time(batch)
         if probes and self._standing.state is State.OWN:
             fields["origin"] = self.replica.checksum() << 32 | self.order.key | 1
         with self._session.slowdown.waiting(), verification.exchanging():
             return channel.begin(**fields)
 
-    def _own_time(self) -> int:
-        """Return what the script itself has needed for the last step besides its passes, or 0 if that is unknown."""
-        if self._last is None:
+    def _own_time(self, batch: Batch) -> int:
+        """Return what the script has needed for a step since the last question, besides its tasks. 0 is unknown."""
+        if self._asked is None:
             return 0
-        began, step = self._last
-        return max(round((overhead.script_time() - began - step.worked) * slowdown.factor()), 1)
+        began, step = self._asked
+        took = (overhead.script_time() - began - step.worked) / max(batch.number - step.batch.number, 1)
+        return max(round(took * slowdown.factor()), 1)
 
     def _describe(self, batch: Batch) -> tuple[int, list[float]]:
         this_pass = zlib.crc32(f"{self.order.key} {self._session.clock.origin} {batch.epoch}".encode())

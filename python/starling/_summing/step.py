@@ -14,7 +14,7 @@ from .._checks.watch import local
 from .._clock import slowdown
 from .._clock.overhead import overhead
 from .._devices.host import fetch
-from .._devices.transfers import clone_all, wait_for
+from .._devices.transfers import clone_all, copy_all, wait_for
 from .._session import verification
 from .._session.session import Session
 from . import comparison, ranks
@@ -102,6 +102,7 @@ class Step:
         self.batch = batch
         self.common = common  # the batch is the script's own, and not one in this peer's order
         self.offered = offered
+        self.worked = 0  # nanoseconds of the tasks for a sum
         self.has_exchanged = False  # the state, after the optimizer's step
         self.task = pieces_of(batch, 0, batch.layout.parts)
 
@@ -158,12 +159,12 @@ class SharedStep(Step):
         self._buffers = clone_all(replica.buffers())
         self._began: int | None = None  # times are those of Overhead.script_time
         self._work = 0  # of the current task
-        self.worked = 0  # of all tasks
         self._share: float | None = None
         self._noise = comparison.Noise(session.generators)
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
         self._frozen_pairs: list[tuple[Any, Any]] = []  # such samples before and after each piece
         self.changes_frozen = False  # a piece has done so, and the other peers will not learn of it
+        self.has_all_rows = False  # the task's gradient is its share of that of the whole batch
         self.lacks_parts = False  # the sum does not cover the batch
         self.answer = WHOLE  # the agent's last instruction
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
@@ -254,7 +255,11 @@ class SharedStep(Step):
     def submit(self, repeats: bool) -> None:
         self.end_work()
         with overhead:
-            self._follow(self._send(repeats) if self.answer.action is Action.TRAIN else self.answer)
+            if self.answer.action is Action.TRAIN:
+                self._follow(self._send(repeats))
+            else:  # the loop has only needed something to do
+                copy_all(self._replica.buffers(), self._buffers)
+                self._follow(self.answer)
 
     def _add_work(self, nanoseconds: int) -> None:
         self._work += nanoseconds
@@ -323,8 +328,9 @@ class SharedStep(Step):
         is_timed = self._parts == len(self.answer.task) and not self._left and not self._surplus
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
+        fields = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
         with self._session.slowdown.waiting(), verification.exchanging():
-            return self._channel.submit(work=work, faulty=is_faulty, overflows=overflows, repeats=repeats)
+            return self._channel.submit(repeats=repeats, **fields)
 
     def _loss_values(self) -> list[float]:
         return [float(loss) for loss in fetch([loss for _, loss in self._losses])]

@@ -126,14 +126,14 @@ class Upload:
         self._gradients.gather(bucket, values)
         if checks:
             self._checksums.append(_checksum(values))
-        if self.vector.factor != 1:
-            values.mul_(self.vector.factor)
 
     def _copy(self, bucket: Bucket, checks: bool = False) -> None:
         self._gather(bucket, self.channel.room(4 * bucket.size).view(torch.float32), checks)
 
     def _code(self, bucket: Bucket, checks: bool = False) -> Any:
         self._gather(bucket, values := self._empty(bucket), checks)
+        if self.vector.factor != 1:
+            values.mul_(self.vector.factor)
         return codes.encode(values.to(codes.type_of(self._bits)), self._bits)
 
     def _put(self, data: Any, transfers: Transfers) -> None:

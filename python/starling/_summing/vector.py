@@ -110,7 +110,7 @@ class Vector:
         if self._replaced:
             for bucket in self.gradients.buckets[self._replaced :]:
                 for view in self.gradients.views(bucket):
-                    view.mul_(factor)
+                    view.detach().mul_(factor)
             self.gradients.restore_kinds(self.sections.dense.tolist(), self.sections.sparse.tolist())
         else:
             self.scale(factor)

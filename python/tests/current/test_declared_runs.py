@@ -7,10 +7,13 @@ import pytest
 from launched import alone, launch, results
 
 pytestmark = pytest.mark.slow
+ROWS = 16 * 12 + 3  # of an epoch
 
 
 def flags(words, more=""):
-    return f"--peers=2 --set=train.min_bits=32 --loss={'sum' if 'sum' in words else 'mean'} {more}"
+    """The peers share every batch, however busy the machine is."""
+    settings = "--set=train.batches=shared --set=train.min_bits=32"
+    return f"--peers=2 {settings} --loss={'sum' if 'sum' in words else 'mean'} {more}"
 
 
 @pytest.mark.parametrize(
@@ -42,6 +45,26 @@ def test_two_peers_take_the_steps_of_one_machine(tmp_path, words):
         assert peer["evaluated"] == expected["evaluated"]
         assert len(peer["trained"]) < 0.75 * len(expected["trained"])
     assert json.loads((tmp_path / "result.json").read_text()) == first
+
+
+@pytest.mark.parametrize("words", ["", pytest.param("accelerate", marks=pytest.mark.long)])  # that reads ahead
+def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_result(tmp_path, words):
+    output = launch(tmp_path, f"loop.py unpaced {words}", "--peers=2 --loss=mean")
+    expected = alone(tmp_path, f"loop.py unpaced {words}")
+    assert output.count("the fastest peer trains at its own speed") == 1, output
+    assert "method     exact" in output and "warning" not in output and "the same on all peers" in output, output
+    for peer in results(tmp_path):
+        assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
+        assert peer["trained"][-ROWS:] == expected["trained"][-ROWS:]
+
+
+@pytest.mark.long
+def test_peers_that_keep_their_divided_batches_never_train_alone(tmp_path):
+    output = launch(tmp_path, "loop.py unpaced cycle", "--peers=2 --loss=mean")
+    expected = alone(tmp_path, "loop.py unpaced cycle")
+    assert "own speed" not in output and "missing" not in output, output
+    for peer in results(tmp_path):
+        assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
 
 
 @pytest.mark.long

@@ -124,7 +124,8 @@ for epoch in range(EPOCHS):
         if "lags" in WORDS and count == 200 and "peer-2" in os.getcwd():
             open("../../ahead", "w").close()
         trained += numbers.tolist()
-        time.sleep(0.003 * len(numbers) * ("STARLING_SOCKET" in os.environ))  # so that every peer gets a portion
+        if "STARLING_SOCKET" in os.environ and "unpaced" not in WORDS:  # so that every peer gets a portion
+            time.sleep(0.003 * len(numbers))
         if "lbfgs" in WORDS:
             optimizers[0].step(lambda x=x, y=y: differentiate(x, y))
         for optimizer in optimizers if "alternates" in WORDS else optimizers[:1]:
