@@ -95,7 +95,8 @@ func widest(byWidth []Choice) Choice {
 	if exact := byWidth[0]; exact.Time() <= shortest.Times(exactMargin)+noise {
 		return exact
 	}
-	return byWidth[slices.IndexFunc(byWidth, func(c Choice) bool { return c.Time() <= shortest.Times(widerMargin)+noise })]
+	limit := shortest.Times(widerMargin) + noise
+	return byWidth[slices.IndexFunc(byWidth, func(c Choice) bool { return c.Time() <= limit })]
 }
 
 func byTime(a, b Choice) int { return cmp.Compare(a.Time(), b.Time()) }

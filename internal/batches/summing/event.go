@@ -74,7 +74,7 @@ type Submit struct {
 	Work    protocol.Duration `json:"work"`    // of the forward and backward passes; 0: unknown
 	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
 	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
-	Whole   bool              `json:"whole"`   // it has computed the task's share of the gradient from all rows, in that Work
+	Whole   bool              `json:"whole"`   // its Work is that of all rows, whose gradient it has scaled
 }
 
 // Give delivers the state after a step whose instruction has asked for it. There is no answer.

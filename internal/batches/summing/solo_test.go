@@ -91,7 +91,8 @@ func TestPeersShareAgainFromTheFastestOnesStateWhenASoloEnds(t *testing.T) {
 	})
 	n.run()
 	n.requireMissed(0)
-	if fast.actions[Alone] == 0 || fast.actions[Load] > 0 || slow.actions[Load] != 1 || slow.Report().Division.Peers != 2 {
+	hasCopied := fast.actions[Load] == 0 && slow.actions[Load] == 1
+	if fast.actions[Alone] == 0 || !hasCopied || slow.Report().Division.Peers != 2 {
 		t.Errorf("the peers have had %v and %v, and end with %+v", fast.actions, slow.actions, slow.Report())
 	}
 }
