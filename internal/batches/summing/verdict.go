@@ -47,8 +47,8 @@ const (
 	judgedSteps = 16
 	// maxSlowness is the time of a step, in those of one machine, up to which sharing is worth keeping all peers current.
 	maxSlowness = 1.03
-	// minGainSpeed is the combined speed below which one peer's own result is worth more than the gain.
-	minGainSpeed = 4.0 / 3
+	// equalSpeed is the mean speed, in units of the fastest, from which peers count as equal.
+	equalSpeed = 0.75
 )
 
 // obstacle returns why the peers take whole batches, or "".
@@ -117,7 +117,9 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	took := float64(m.usualTime(p)) / float64(whole)
 	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
 	isSlower := took > maxSlowness
-	prefersGain := m.gainMayPay() && (!pays || isSlower && m.combinedSpeed() > minGainSpeed)
+	// Pays expects nothing of the gain if one peer trains most rows. Equal peers do that only if calls are costly.
+	areEqual := m.combinedSpeed() > equalSpeed*float64(len(p.Members))
+	prefersGain := m.gainMayPay() && (!pays || isSlower && areEqual)
 	v.slow <<= 1
 	if prefersGain || isSlower {
 		v.slow |= 1
