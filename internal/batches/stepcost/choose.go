@@ -15,6 +15,7 @@ type Peer struct {
 	Trainer
 	Up, Down float64 // bytes per second; 0: unknown or without a limit
 	Busy     bool    // it takes no portion, but needs the sum
+	HasRows  bool    // it has taken its rows of the batch in advance, and they count only if it gets a portion
 }
 
 func (p Peer) rate() float64 { return min(cmp.Or(p.Up, math.Inf(1)), cmp.Or(p.Down, math.Inf(1))) }
@@ -127,6 +128,11 @@ func (s Step) divideAmong(least float64, unit int) Division {
 	for i, p := range s.Peers {
 		if p.rate() < least || p.Busy {
 			d.Portions = slices.Insert(d.Portions, i, Portion{})
+		}
+	}
+	for i, p := range s.Peers {
+		if p.HasRows && s.Batch.Sizes == nil {
+			d.include(s.Batch, s.Peers, i)
 		}
 	}
 	return d

@@ -40,14 +40,21 @@ func (d Division) Most() (parts int) {
 	return parts
 }
 
-// Include gives an idle trainer one unit of the largest portion, if that can spare it.
-func (d Division) Include(trainer int) {
+// include gives an idle peer one unit of the largest portion, if that can spare it. The parts must be equal.
+func (d Division) include(b Batch, peers []Peer, idle int) {
 	most := d.Most()
-	if !d.Portions[trainer].isEmpty() || most < 2*d.Unit {
+	if !d.Portions[idle].isEmpty() || most < 2*d.Unit {
 		return
 	}
 	d.Portions[slices.IndexFunc(d.Portions, func(p Portion) bool { return p.Count == most })].Count -= d.Unit
-	d.Portions[trainer].Count = d.Unit
+	d.Portions[idle].Count = d.Unit
+	first := 0
+	for i, p := range d.Portions {
+		if !p.isEmpty() {
+			d.Portions[i] = peers[i].portion(b, peers[i].RangeLoad(b, first, p.Count))
+			first += p.Count
+		}
+	}
 }
 
 // divide returns the division after which the last trainer finishes earliest, as far as a short search finds it.

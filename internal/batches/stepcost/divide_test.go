@@ -215,12 +215,15 @@ func TestASingleWorkerLetsAnotherPeerSumSoThatItWaitsForItsLink(t *testing.T) {
 	}
 }
 
-func TestAnIncludedTrainerGetsOneUnitOfTheLargestPortion(t *testing.T) {
-	d := Division{Unit: 2, Portions: []Portion{{Count: 2}, {}, {Count: 4}, {}}}
-	for i := range d.Portions {
-		d.Include(i)
+func TestAPeerThatHasItsRowsGetsAPortionWhoseTimeCounts(t *testing.T) {
+	s := randomStep(1, 1, 8, 2, 0)
+	s.Batch = Batch{Parts: 8}
+	s.Peers[1].Work *= 100
+	if c := s.Choose(); c.Portions[1].Count != 0 {
+		t.Fatalf("the slow peer gets %+v", c.Portions[1])
 	}
-	if want := []Portion{{Count: 2}, {Count: 2}, {Count: 2}, {}}; !slices.Equal(d.Portions, want) {
-		t.Errorf("got %+v", d.Portions)
+	s.Peers[1].HasRows = true
+	if c := s.Choose(); c.Portions[0].Count != 7 || c.Portions[1].Count != 1 || c.Compute() != 100*protocol.Second {
+		t.Errorf("got %+v", c.Portions)
 	}
 }

@@ -63,7 +63,8 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 			trainers[i].Had = m.self.Last.Plan.partsOf(l.id)
 		}
 		up, down := m.ratesOf(l)
-		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down})
+		hasRows := l.Offer.Ahead > 0 || l.Offer.Keeps
+		step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainers[i], Up: up, Down: down, HasRows: hasRows})
 	}
 	needsSum := func(l *link) bool { return l.Phase != Absent && !l.silent && !slices.Contains(takers, l) }
 	busy := filter(m.group, needsSum)
@@ -82,11 +83,6 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	a.bits = c.Bits
 	if isTimed {
 		a.expected = c.Compute()
-	}
-	for i, l := range takers {
-		if l.Offer.Ahead > 0 || l.Offer.Keeps { // it holds rows of the batch, which count only if it has a task
-			c.Include(i)
-		}
 	}
 	next := 0
 	for i, l := range takers {
