@@ -61,6 +61,7 @@ type Machine struct {
 // New returns the machine of a peer without links.
 func New(c Config) *Machine {
 	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never, dropsFrom: longVector}
+	m.self.Version = version
 	m.self.MinBits = c.MinBits
 	m.adder.Alloc = c.Alloc
 	m.regroup()

@@ -206,8 +206,12 @@ type Contact struct {
 	Waking bool              `json:",omitempty"` // some peer has yet to answer its Ping since the last of those
 }
 
+// version is the Status.Version of this package. Release 0.5.0 has 0, and knows neither Solo nor Chunk.Used.
+const version = 1
+
 // Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
 type Status struct {
+	Version   int           `json:",omitempty"` // of the protocol
 	Links     *[]ID         // that are up and in its view
 	Obstacle  string        `json:",omitempty"` // why no peer may share batches
 	MinBits   gradient.Bits `json:",omitempty"` // see Config

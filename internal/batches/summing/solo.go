@@ -35,9 +35,9 @@ const (
 	askEvery = protocol.Second / 10
 )
 
-// canTrainAlone reports whether all peers would follow a Solo. Agents of release 0.5.0 do not know it.
+// canTrainAlone reports whether all peers would follow a Solo.
 func (m *Machine) canTrainAlone() bool {
-	return m.find(func(l *link) bool { return l != m.self && l.Phase != Absent && !l.promises() }) == nil
+	return m.find(func(l *link) bool { return l.Phase != Absent && l.Version == 0 }) == nil
 }
 
 // mustShare reports whether the peers share however long that takes.

@@ -52,6 +52,15 @@ func TestWhenNothingPaysTheFastestPeerTrainsAtItsOwnSpeed(t *testing.T) {
 	}
 }
 
+func TestThereIsNoSoloBesideAReleasedAgent(t *testing.T) {
+	n := unpaid(t, 1, true)
+	n.peers[1].self.Version = 0
+	n.run()
+	if p := n.peers[0]; p.actions[Alone] > 0 || p.actions[Apply] == 0 {
+		t.Errorf("got %v", p.actions)
+	}
+}
+
 func TestAScriptThatAllowsTheGainTriesThatFirst(t *testing.T) {
 	n := unpaid(t, 1, false)
 	n.run()

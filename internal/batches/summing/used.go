@@ -10,7 +10,7 @@ const longVector = 32 << 20
 
 // dropTerms forgets the chunks with an index that a member has sent for a plan, and reports whether there were any.
 func (m *Machine) dropTerms(l *link, p *Plan, index int) (dropped bool) {
-	sendsAgain := l != m.self && l.promises() // agents of release 0.5.0 do not
+	sendsAgain := l != m.self && l.Version > 0
 	if !sendsAgain || m.self.Offer.Bytes(p.Bits) < m.dropsFrom {
 		return false
 	}
