@@ -174,9 +174,6 @@ func notStarted(err error) error {
 	return usage("no peer was started:\n  %s", printable(strings.ReplaceAll(err.Error(), "\n", "\n  ")))
 }
 
-// alwaysShare is the setting with which peers share their batches whatever that costs.
-const alwaysShare = "train.batches=shared"
-
 // declareLoss applies --loss.
 func (r *runFlags) declareLoss() error {
 	s := &r.settings

@@ -19,6 +19,9 @@ import (
 	"github.com/starling-ml/starling/internal/hint"
 )
 
+// alwaysShare is the setting with which peers share their batches whatever that costs.
+const alwaysShare = "train.batches=shared"
+
 // verify trains the first steps of the script on the first host, and then on all.
 func (r *runFlags) verify(ctx context.Context, l launched) (err error) {
 	if err := r.checkComparable(l, "--verify"); err != nil {

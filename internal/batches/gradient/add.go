@@ -54,9 +54,6 @@ func (a *Adder) Add(s Shape, terms []Vector, bits Bits) Vector {
 	return result
 }
 
-// Finite reports whether all values of a vector are.
-func (a *Adder) Finite(s Shape, v Vector) bool { return v.Finite(s) }
-
 func (a *Adder) alloc(bytes int) []byte {
 	if a.Alloc == nil {
 		return make([]byte, bytes)

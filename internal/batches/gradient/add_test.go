@@ -23,12 +23,12 @@ func TestEveryCodeKeepsTheFiguresAndAnOverflow(t *testing.T) {
 		for _, to := range Widths() {
 			sum, x := a.Add(shape, []Vector{coded(49, from), coded(49, to)}, to), make([]float32, shape.Size)
 			Decode(x, shape, sum)
-			if len(sum.Data) != shape.Bytes(to) || !a.Finite(shape, sum) ||
+			if len(sum.Data) != shape.Bytes(to) || !sum.Finite(shape) ||
 				x[0] != 98 || x[1] != 0 || x[Block-1] != -98 || x[Block] != 2*math.Pi {
 				t.Errorf("from %d to %d bits: %v", from, to, x)
 			}
 			for _, overflow := range []float64{math.Inf(-1), math.NaN()} {
-				if a.Finite(shape, a.Add(shape, []Vector{coded(overflow, from), sum}, to)) {
+				if a.Add(shape, []Vector{coded(overflow, from), sum}, to).Finite(shape) {
 					t.Errorf("from %d to %d bits, %v is lost", from, to, overflow)
 				}
 			}

@@ -31,6 +31,26 @@ func Encode(dst []byte, s Shape, values []float32, bits Bits) (finite bool) {
 	return encodeFloats(dst[end:s.Bytes(bits)], rest, Exact) && finite
 }
 
+// EncodeScaled is Encode after multiplying the values by a factor. All of them may be rounded.
+func EncodeScaled(dst []byte, values []float32, factor float32, bits Bits) (finite bool) {
+	var room [tile]float32
+	finite = true
+	for lo := 0; lo < len(values); lo += tile {
+		size := min(tile, len(values)-lo)
+		out, scaled := dst[bits.bytes(lo):bits.bytes(lo+size)], room[:size]
+		if inPlace, aligned := floats.View(out); aligned && bits == Exact { // Encode then only checks
+			scaled = inPlace
+		}
+		if factor == 1 {
+			scaled = values[lo:][:size]
+		} else {
+			vec.Combine(scaled, zeros[:size], factor, values[lo:][:size])
+		}
+		finite = Encode(out, Shape{Size: size, Coded: size}, scaled, bits) && finite
+	}
+	return finite
+}
+
 func encode(dst []byte, x []float32, bits Bits) {
 	switch bits {
 	case Exact:

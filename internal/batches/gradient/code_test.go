@@ -32,6 +32,22 @@ func TestEncodeAndDecodeMatchTheNaiveCode(t *testing.T) {
 	}
 }
 
+func TestEncodeScaledMatchesEncode(t *testing.T) {
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		size, bits, factor := max(anyShape(r).Coded, Block), anyBits(r), []float32{1, 0.3, 4}[r.IntN(3)]
+		s, x := Shape{Size: size, Coded: size}, anyValues(r, size)
+		got, want := Vector{bits, usedMemory(r, s.Bytes(bits))}, Vector{bits, make([]byte, s.Bytes(bits))}
+		finite := Encode(want.Data, s, vec.Scaled(factor, x), bits)
+		if EncodeScaled(got.Data, x, factor, bits) != finite || got.Finite(s) != finite {
+			t.Fatalf("seed %d: in %d bits, only one of them is finite", seed, bits)
+		}
+		if finite && !slices.Equal(naiveSum(s, got), naiveSum(s, want)) {
+			t.Fatalf("seed %d: %d values in %d bits differ", seed, size, bits)
+		}
+	}
+}
+
 // The bodies have the largest values that an encoder writes, and the larger ones that only a faulty peer sends.
 func TestFiniteIsRightForEveryHead(t *testing.T) {
 	s := Shape{Size: Block, Coded: Block}
@@ -62,6 +78,7 @@ func operations(s Shape, bits Bits) map[string]func() {
 	a := Adder{Alloc: func(int) []byte { return result }}
 	return map[string]func(){
 		"encode":  func() { Encode(result, s, x, bits) },
+		"scale":   func() { EncodeScaled(result, x[:s.Coded], 0.5, bits) },
 		"decode":  func() { Decode(decoded, s, terms[0]) },
 		"finite":  func() { terms[0].Finite(s) },
 		"add-two": func() { a.Add(s, terms, bits) },

@@ -49,13 +49,9 @@ func Write(w io.Writer, m Message) error {
 	return err
 }
 
-// Read reads a message, and checks its limits.
-func Read(r io.Reader) (Message, error) {
-	return ReadInto(r, func(bytes int) []byte { return make([]byte, bytes) })
-}
-
-// ReadInto is like Read, but takes the memory of a chunk from alloc. It returns that chunk even with an error.
-func ReadInto(r io.Reader, alloc func(bytes int) []byte) (Message, error) {
+// Read reads a message, and checks its limits. It takes the memory of a chunk from alloc, and returns that chunk even
+// with an error.
+func Read(r io.Reader, alloc func(bytes int) []byte) (Message, error) {
 	var header [headerSize]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return nil, err

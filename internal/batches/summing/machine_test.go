@@ -162,7 +162,7 @@ func FuzzMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		events := []Event{View{Peers: []protocol.Peer{"b"}, Training: true}, Linked{"b"}, begin}
 		for in := bytes.NewReader(data); ; {
-			m, err := Read(in)
+			m, err := Read(in, newBytes)
 			if err != nil {
 				break
 			}

@@ -239,10 +239,12 @@ func (n *network) stepNow(p *testPeer, ev Event) {
 	}
 }
 
+func newBytes(size int) []byte { return make([]byte, size) }
+
 func (n *network) send(p, q *testPeer, m Message) {
 	var encoded bytes.Buffer
 	_ = Write(&encoded, m) // Read fails too
-	decoded, err := Read(&encoded)
+	decoded, err := Read(&encoded, newBytes)
 	if err != nil {
 		n.t.Fatalf("%+v: %v", m, err)
 	}

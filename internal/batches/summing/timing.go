@@ -96,7 +96,7 @@ func (t *timing) slowdown(o Offer) float64 {
 	if len(t.next) < timeWindow {
 		return 1
 	}
-	return float64(t.medianWork(t.recentTasks(), o)) / float64(t.medianWork(t.next, o))
+	return float64(t.medianWork(t.recentTasks(), t.callShare, o)) / float64(t.medianWork(t.next, t.callShare, o))
 }
 
 func (t *timing) recentTasks() []timedTask { return t.tasks[len(t.tasks)-t.recent:] }
@@ -155,26 +155,17 @@ func (t *timing) overlap(o Offer) float64 {
 func (t *timing) isStale(now protocol.Time) bool { return t.recent < 2 || now >= t.staleAt }
 
 // medianWork returns the time of a usual batch that some tasks imply.
-func (t *timing) medianWork(tasks []timedTask, o Offer) protocol.Duration {
+func (t *timing) medianWork(tasks []timedTask, callShare float64, o Offer) protocol.Duration {
 	var times []protocol.Duration
 	for _, task := range tasks {
-		times = append(times, t.workOf(task, t.callShare, o))
-	}
-	return median(times)
-}
-
-// inProportion returns the time of a batch if calls cost nothing. Only a warm-up makes a whole one longer.
-func (t *timing) inProportion(o Offer) protocol.Duration {
-	var times []protocol.Duration
-	for _, task := range t.recentTasks() {
-		times = append(times, t.workOf(task, 0, o))
+		times = append(times, t.workOf(task, callShare, o))
 	}
 	return median(times)
 }
 
 func (t *timing) speed(o Offer) Speed {
 	s := Speed{CallShare: t.callShare, Overlap: t.overlap(o)}
-	s.Cost.Work = t.medianWork(t.recentTasks(), o)
+	s.Cost.Work = t.medianWork(t.recentTasks(), t.callShare, o)
 	if len(t.fixed) > 1 {
 		s.Cost.Fixed = median(t.fixed)
 		s.Coding = median(t.coding)
@@ -184,7 +175,9 @@ func (t *timing) speed(o Offer) Speed {
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
 		s.Whole = s.Cost.Work
 	case len(t.whole) > 1:
-		s.Whole = min(boundedTime(float64(t.medianWork(t.whole, o))*t.slowdown(o)), t.inProportion(o))
+		measured := boundedTime(float64(t.medianWork(t.whole, t.callShare, o)) * t.slowdown(o))
+		withFreeCalls := t.medianWork(t.recentTasks(), 0, o) // only a warm-up makes a whole batch longer than this
+		s.Whole = min(measured, withFreeCalls)
 	}
 	return s
 }

@@ -37,3 +37,21 @@ func TestTheTimeOfAWholeStepFollowsTheSpeedOfTheMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestAWarmUpIsNoPartOfAWholeStep(t *testing.T) {
+	offer := Offer{MicroBatches: 1, Rows: 32, Splits: true}
+	var times timing
+	train := func(rows int, work protocol.Duration) {
+		now := times.instructed.Add(work)
+		times.endTask(now, timedTask{Load: stepcost.Load{Calls: 1, Parts: rows}, work: work}, rows == offer.Rows, offer)
+		times.instructed = now
+	}
+	train(32, 9*protocol.Second)
+	train(32, 7*protocol.Second)
+	for range timeWindow {
+		train(16, protocol.Second)
+	}
+	if got := times.speed(offer).Whole; got != 2*protocol.Second {
+		t.Errorf("half a batch takes 1 s, and a whole one %v", got)
+	}
+}

@@ -191,7 +191,7 @@ func (m *Machine) apply(r record) {
 
 func (m *Machine) isFinite(r record) bool {
 	for i, data := range r.sum {
-		if !m.adder.Finite(m.chunks().shape(i), gradient.Vector{Bits: r.Plan.Bits, Data: data}) {
+		if v := (gradient.Vector{Bits: r.Plan.Bits, Data: data}); !v.Finite(m.chunks().shape(i)) {
 			return false
 		}
 	}

@@ -58,7 +58,7 @@ func writeSumsMessage(t *testing.T, m summing.Message) sumsMessage {
 
 func readSumsMessage(t *testing.T, encoded []byte) summing.Message {
 	t.Helper()
-	m, err := summing.Read(bytes.NewReader(encoded))
+	m, err := summing.Read(bytes.NewReader(encoded), func(size int) []byte { return make([]byte, size) })
 	check(t, err)
 	return m
 }

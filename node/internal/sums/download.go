@@ -52,7 +52,13 @@ func (d *download) run() {
 }
 
 func (d *download) forget() {
-	d.hub.unpin(d.chunks...)
+	d.hub.mu.Lock()
+	defer d.hub.mu.Unlock()
+	d.forgetLocked()
+}
+
+func (d *download) forgetLocked() {
+	d.hub.pool.unpin(d.chunks...)
 	d.chunks = nil
 	d.sent = 0
 }
@@ -132,9 +138,7 @@ func (d *download) refresh() gradient.Shape {
 	}
 	chunks, shape, bits := h.machine.Arrived()
 	if known := len(d.chunks); known > len(chunks) || known > 0 && !isSame(d.chunks[known-1], chunks[known-1]) {
-		h.pool.unpin(d.chunks...)
-		d.chunks = nil
-		d.sent = 0
+		d.forgetLocked()
 	}
 	h.pool.pin(chunks[len(d.chunks):]...)
 	d.chunks = append(d.chunks, chunks[len(d.chunks):]...)

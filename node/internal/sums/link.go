@@ -46,7 +46,7 @@ func (h *Hub) Serve(peer protocol.Peer, stream io.ReadWriteCloser) {
 	defer h.remove(l)
 	go h.write(ctx, l, stream)
 	for in := bufio.NewReader(stream); ; {
-		m, err := summing.ReadInto(in, h.buffer)
+		m, err := summing.Read(in, h.buffer)
 		if errors.Is(err, summing.ErrMalformed) {
 			h.log.Warn("closing the stream for sums", zap.String("peer", string(peer)), zap.Error(err))
 		}

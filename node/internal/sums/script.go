@@ -24,7 +24,7 @@ type request struct {
 
 	Memory *passage `json:"memory"` // in the first begin
 	Shared *place   `json:"shared"` // replaces the blob of part and submit
-	Scale  *float32 `json:"scale"`  // a factor on the plain values there that may be rounded
+	Scale  float32  `json:"scale"`  // a factor on the plain values there that may be rounded
 	// Overflows says that the agent should not take a value that is not finite for a fault.
 	Overflows bool `json:"overflows"`
 }
@@ -41,7 +41,6 @@ type script struct {
 
 	in     io.Reader
 	upload upload
-	scaled [tile]float32 // see takePlain
 
 	writing sync.Mutex
 	out     io.Writer
@@ -72,6 +71,7 @@ func (h *Hub) ServeScript(in io.Reader, out io.Writer) error {
 }
 
 func (s *script) read() (r request, blob uint64, err error) {
+	r.Scale = 1
 	blob, err = frame.ReadHead(s.in, &r, maxBody)
 	if invalid, ok := errors.AsType[frame.InvalidError](err); ok {
 		err = fmt.Errorf("%w: %w", ErrRequest, invalid)

@@ -7,7 +7,6 @@ import (
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/floats"
-	"github.com/starling-ml/starling/vec"
 )
 
 // upload cuts the vector of a task into the machine's chunks as it arrives. The last one waits for the submit.
@@ -92,13 +91,8 @@ func (s *script) takeCoded(in io.Reader, size int) error {
 	return err
 }
 
-// tile is the number of values that stay in the first cache between their scaling and their coding.
-const tile = 16 * gradient.Block
-
-var zeros [tile]float32
-
-// takePlain codes some values in float32. scale may be nil.
-func (s *script) takePlain(data []byte, scale *float32) error {
+// takePlain codes some values in float32. It multiplies those that may be rounded by a factor.
+func (s *script) takePlain(data []byte, factor float32) error {
 	u := &s.upload
 	values, _ := floats.View(data) // region.at has checked the alignment
 	endsInBlock := len(values)%gradient.Block != 0 && u.first+u.taken+len(values) < u.shape.Coded
@@ -107,19 +101,10 @@ func (s *script) takePlain(data []byte, scale *float32) error {
 	}
 	for len(values) > 0 && !u.isComplete() {
 		s.openChunk()
-		shape := u.chunkShape().Slice(u.taken, min(len(values), tile))
-		coded, room := codedPart(shape), u.chunk[u.filled:][:shape.Bytes(u.bits)]
-		source := values[:coded.Size]
-		if scale != nil {
-			scaled := s.scaled[:coded.Size]
-			if inPlace, aligned := floats.View(room); aligned && u.bits == gradient.Exact { // Encode then only checks
-				scaled = inPlace[:coded.Size]
-			}
-			vec.Combine(scaled, zeros[:coded.Size], *scale, source)
-			source = scaled
-		}
-		isFinite := gradient.Encode(room[:coded.Bytes(u.bits)], coded, source, u.bits)
-		copy(room[coded.Bytes(u.bits):], floats.Bytes(values[coded.Size:]))
+		shape := u.chunkShape().Slice(u.taken, len(values))
+		room, codedBytes := u.chunk[u.filled:][:shape.Bytes(u.bits)], codedPart(shape).Bytes(u.bits)
+		isFinite := gradient.EncodeScaled(room[:codedBytes], values[:shape.Coded], factor, u.bits)
+		copy(room[codedBytes:], floats.Bytes(values[shape.Coded:]))
 		u.hasOverflow = u.hasOverflow || !isFinite
 		u.filled += len(room)
 		u.taken += shape.Size
