@@ -11,9 +11,9 @@ The loop sleeps in place of computing. The rows vary its weights, its tensors an
   new     under starling run --loss mean, with a new run's settings
 
 The arms of a row take turns, so that a drift in the machine's speed affects all alike. A step's time is the median
-after the first ten steps. The true speed-up compares the wall times of all steps but the first, in which the peers
-wait for each other. Both are those of the process that ends first. An agent's memory is sampled until it exits, and a
-gradient has four bytes for each weight.
+after the first ten steps. The true speed-up compares the wall times of all steps but the first two, because the peers
+join between those, and wait for each other. Both are those of the process that ends first. An agent's memory is sampled
+until it exits, and a gradient has four bytes for each weight.
 
 Needs Linux, Go and PyTorch 2.1. Row 5 needs about 20 GB of memory. Leave the machine idle.
 """
@@ -98,7 +98,7 @@ def run(row: Row, arm: str, options: argparse.Namespace) -> Result:
     ends = min(processes, key=lambda times: times[-1])
     step = median(end - previous for previous, end in zip(ends[WARM_UP - 1 :], ends[WARM_UP:]))
     private, mapped = peaks if arm in SETTINGS else (0, 0)
-    return Result(step, ends[-1] - ends[0], float(reported[1]) if reported else 0, private, mapped)
+    return Result(step, ends[-1] - ends[1], float(reported[1]) if reported else 0, private, mapped)
 
 
 def main() -> None:

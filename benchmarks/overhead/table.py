@@ -40,7 +40,7 @@ class Result(NamedTuple):
     """The result of one run. A figure that does not apply is 0."""
 
     step: float  # seconds; the median after WARM_UP
-    wall: float  # seconds from the end of the first step to the end of the last
+    wall: float  # seconds from the end of the second step to the end of the last
     reported: float  # the speed-up
     private: int  # bytes at the peak of the larger agent
     mapped: int  # likewise, with the memory that it shares with its script
