@@ -108,9 +108,11 @@ class Upload:
 
     def _has_changed(self) -> bool:
         hidden, began = overhead.script_time() - self._began, time.perf_counter_ns()
-        now = []
+        now, values = [], self._empty(self._buckets[0])  # new memory for each would cost more than the copy
         for bucket in self._buckets[: len(self._checksums)]:
-            self._gradients.gather(bucket, values := self._empty(bucket))
+            if values.device != self._gradients.device_of(bucket):
+                values = self._empty(bucket)
+            self._gradients.gather(bucket, values)  # only the last bucket is shorter, and it never leaves early
             now.append(_checksum(values))
         both = torch.stack([each.to(now[0].device) for each in (*self._checksums, *now)])
         has_changed = not torch.equal(*both.chunk(2))
