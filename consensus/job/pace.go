@@ -81,7 +81,7 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 	}
 	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), max(reached-j.witnessed, 0)
 	if j.lastTrained != 0 && !done.Untimed {
-		alone := float64(moved * seconds(j.computeTime.Nanoseconds()/j.slownessAmongAll(slowness)))
+		alone := float64(moved * seconds(j.loneStep(done)/j.slownessAmongAll(slowness)))
 		alone *= min(j.worth*j.stride()/j.counted, 1) // steps skipped for a deadline were not trained sooner
 		if len(j.neighbours) == 0 && j.mostNeighbours == 0 {
 			alone = took
@@ -92,6 +92,15 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 		j.took.add(took, paceWindow)
 	}
 	j.lastTrained, j.witnessed = j.now, reached
+}
+
+// loneStep returns this peer's time for a step by itself. An average would keep the warm-up of a shared run for long,
+// although its blocks bring a robust time.
+func (j *Job) loneStep(done protocol.Trained) float64 {
+	if j.Shares() && done.Course.Work > 0 {
+		return float64(done.Course.Work) / (float64(done.Steps) * j.stride())
+	}
+	return j.computeTime.Nanoseconds()
 }
 
 // slownessAmongAll keeps comparing with a faster peer after that has left. Alone, it would not have failed.
