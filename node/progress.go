@@ -23,6 +23,7 @@ func (l *loop) updateProgress() {
 	}
 	progress := report.Progress(s)
 	progress.SumBits = l.report.SumBits()
+	progress.Solo = l.report.IsSolo()
 	l.meter.SetProgress(progress)
 	l.inherited.Store(l.machine.Steps() - min(s.Steps, l.machine.Steps()))
 	for _, n := range s.Neighbours {

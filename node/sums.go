@@ -69,7 +69,9 @@ func (l *loop) updateSums() {
 	if l.hub == nil {
 		return
 	}
-	view := summing.View(l.machine.Sharing(nil))
+	s := l.machine.Sharing(nil)
+	view := summing.View{Peers: s.Peers, Training: s.Training, Obstacle: s.Obstacle}
+	view.Speaks = l.speaker != nil && l.speaker.Speaks()
 	linked := len(view.Peers)
 	view.Peers = slices.DeleteFunc(view.Peers, func(peer consensus.Peer) bool { return l.withoutSums[peer] })
 	if len(view.Peers) < linked {

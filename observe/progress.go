@@ -17,6 +17,8 @@ type Progress struct {
 
 	// SumBits is the width of the gradients while the peers share batches, and otherwise 0. With 32, sums are exact.
 	SumBits int `json:"sum_bits,omitempty"`
+	// Solo says that the fastest peer trains the script's batches by itself, and that the others stand by.
+	Solo bool `json:"solo,omitempty"`
 
 	// These limit the gain.
 	CombinedSpeed Number `json:"combined_speed,omitempty"` // of the training peers, in units of the fastest
@@ -56,6 +58,9 @@ func (p Progress) Pace() string {
 
 // method formats the line that says how the peers combine their work.
 func (p Progress) method() string {
+	if p.Solo {
+		return "batches    the fastest peer trains alone, and the others stand by"
+	}
 	if p.SumBits > 0 {
 		return fmt.Sprintf("batches    shared, with gradients in %d bits", p.SumBits)
 	}

@@ -76,6 +76,8 @@ func (l *eventLog) compareRoles(before, after Sample) {
 	case shares == before.sharesBatches():
 	case shares:
 		l.add(after.Time, "batches", "", "the peers share each batch")
+	case after.Progress != nil && after.Progress.Solo:
+		l.add(after.Time, "batches", "", "the fastest peer trains alone")
 	default:
 		l.add(after.Time, "batches", "", "each peer takes whole batches")
 	}

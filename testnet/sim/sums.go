@@ -49,7 +49,8 @@ func (n *Network) updateView(p *peer) {
 		return
 	}
 	var buffer [16]consensus.Peer
-	view := summing.View(p.machine.Sharing(buffer[:]))
+	sharing := p.machine.Sharing(buffer[:])
+	view := summing.View{Peers: sharing.Peers, Training: sharing.Training, Obstacle: sharing.Obstacle}
 	if p.adversary != nil {
 		view.Obstacle = summing.UnderAttack
 	}

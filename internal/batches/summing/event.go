@@ -14,11 +14,12 @@ type Event interface{ event() }
 // Wake reports that the time of Machine.Wake has come.
 type Wake struct{}
 
-// View is what the peer's lifecycle knows; see lifecycle.Sharing.
+// View is what the peer knows about the run. The first three fields are those of lifecycle.Sharing.
 type View struct {
 	Peers    []protocol.Peer
 	Training bool
 	Obstacle string
+	Speaks   bool // the run needs the files of this peer's script
 }
 
 // UnderAttack is the obstacle of a peer that a testnet has made an attacker.
@@ -26,7 +27,8 @@ const UnderAttack = "an attack on estimates needs peers that average them"
 
 // Equal reports whether two views are the same.
 func (v View) Equal(other View) bool {
-	return v.Training == other.Training && v.Obstacle == other.Obstacle && slices.Equal(v.Peers, other.Peers)
+	return v.Training == other.Training && v.Obstacle == other.Obstacle && v.Speaks == other.Speaks &&
+		slices.Equal(v.Peers, other.Peers)
 }
 
 // Linked reports a new link, which replaces any earlier one to that peer.

@@ -221,6 +221,7 @@ func (m *Machine) setView(v View) {
 		m.endSolo()
 	}
 	m.view = v
+	m.self.Speaks = v.Speaks
 	m.listLinks()
 }
 

@@ -63,6 +63,8 @@ type Offer struct {
 	Eager        bool   `json:"eager,omitempty"`   // its loop needs a task in every step
 	Repeats      bool   `json:"repeats,omitempty"` // it can take several tasks in a step
 	NoGain       bool   `json:"no_gain,omitempty"` // whole batches would save no time
+	// Processor is the same at trainers that compute on the CPU of one machine, and 0 at any other.
+	Processor uint64 `json:"processor,omitempty"`
 	// These describe a loop that is given only its rows of a batch, and cannot get the others later.
 	TimesWhole bool  `json:"times_whole,omitempty"` // it needs no task of a whole batch to time one; see Submit.Whole
 	Ahead      uint8 `json:"ahead,omitempty"`       // the steps by which it reads a batch before it trains that
@@ -216,6 +218,7 @@ type Status struct {
 	Obstacle  string        `json:",omitempty"` // why no peer may share batches
 	MinBits   gradient.Bits `json:",omitempty"` // see Config
 	WantsSolo string        `json:",omitempty"` // why it asks the leader for a Solo
+	Speaks    bool          `json:",omitempty"` // see View
 	Rates     *[]Rate       `json:",omitempty"`
 	Contact   Contact       `json:",omitzero"` // the only field that differs between its links
 

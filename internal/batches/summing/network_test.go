@@ -70,6 +70,7 @@ type testPeer struct {
 	evaluation protocol.Duration // after its next step
 
 	call     protocol.Duration // the fixed time of a forward pass
+	copying  protocol.Duration // that each task takes besides its work
 	retracts bool              // it first sends a wrong gradient
 	rate     float64           // of its uplink, in bytes per second; 0: no limit
 	free     protocol.Time     // when that has sent all
@@ -286,6 +287,7 @@ func (n *network) begin(p *testPeer, origin uint64) {
 	probe := &Probe{Weights: []float32{1 + p.offset}, Tolerance: float32Tolerance}
 	n.step(p, Begin{
 		Offer: p.offer, Step: p.head.Step, Depth: p.head.Depth, Probe: probe, Origin: origin, Sizes: n.sizes(p.head.Step),
+		Copies: p.copying,
 	})
 }
 
@@ -366,7 +368,7 @@ func (n *network) train(p *testPeer, i Instruction) {
 		n.step(p, Part{Data: make([]byte, len(data)-1)})
 	}
 	n.after(submit.Work/2, func() { n.step(p, Part{Data: data[:early], Again: p.retracts}) })
-	n.after(submit.Work+p.delay, func() { n.step(p, submit) })
+	n.after(submit.Work+p.copying+p.delay, func() { n.step(p, submit) })
 	p.delay = 0
 }
 

@@ -4,6 +4,7 @@ package summing
 //
 // The leader writes that decision into a sum of the log. All peers therefore leave from one state, and take the steps
 // of one machine at their own speeds. The fastest decides when the run ends, and the others stand by for it.
+// One that would take processor time from a faster peer rests for most of the time.
 
 import (
 	"cmp"
@@ -26,6 +27,7 @@ type solo struct {
 	next        uint64            // the step of the trainer's last Begin
 	allowed     uint64            // the latest step for its next one; beyond that it has skipped some
 	step        protocol.Duration // the time of the steps before that, without what the agent adds; 0: unknown
+	askedAt     protocol.Time     // the time of that Begin
 }
 
 const (
@@ -33,6 +35,12 @@ const (
 	soloFactor = 20
 	// askEvery is how often a trainer asks whether the solo goes on, if its steps are shorter.
 	askEvery = protocol.Second / 10
+	// A resting peer waits restFactor times as long as it trains. It never stops, so its script meets no timeout, and the
+	// run goes on even if the other's script hangs.
+	restFactor = 32
+	// speakersMargin is the factor on the speaker's step. Another peer must be that much quicker to train beside it,
+	// because two peers on one processor slow each other down by up to as much.
+	speakersMargin = 0.5
 )
 
 // canTrainAlone reports whether all peers would follow a Solo.
@@ -88,10 +96,35 @@ func (m *Machine) continuesSolo(b Begin) bool {
 		m.endSolo()
 		return false
 	}
+	s.askedAt = m.now
 	if s.next = b.Step; b.Step > s.from {
 		s.step = min(max(b.Own, 0), maxTime)
 	}
 	return true
+}
+
+// rests reports whether the trainer must wait before its next steps of a solo. The speaker never does.
+func (m *Machine) rests() bool {
+	s := m.self
+	takesPrecedence := func(l *link) bool {
+		isInSolo := l.Phase != Absent && !l.silent && l.Head == s.Head
+		return isInSolo && l.Offer.Processor == s.Offer.Processor && bySoloRank(l, s) < 0
+	}
+	if s.Speaks || s.Offer.Processor == 0 || m.find(takesPrecedence) == nil {
+		return false
+	}
+	return !m.passed(m.trainer.solo.askedAt.Add(restFactor * max(askEvery, m.WholeStep())))
+}
+
+// bySoloRank puts the fastest peer first, or the speaker if that is about as fast. A peer without a time comes last.
+func bySoloRank(a, b *link) int {
+	step := func(l *link) protocol.Duration {
+		if l.Speaks {
+			return cmp.Or(l.wholeStep(), maxTime).Times(speakersMargin)
+		}
+		return cmp.Or(l.wholeStep(), maxTime)
+	}
+	return cmp.Or(cmp.Compare(step(a), step(b)), byID(a, b))
 }
 
 func (m *Machine) instructSolo() {

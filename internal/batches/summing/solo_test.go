@@ -52,6 +52,39 @@ func TestWhenNothingPaysTheFastestPeerTrainsAtItsOwnSpeed(t *testing.T) {
 	}
 }
 
+func TestOnlyOnePeerOfAMachineTrainsDuringASolo(t *testing.T) {
+	for name, c := range map[string]struct {
+		processor uint64            // of the speaker; the other peer has 1
+		call      protocol.Duration // that the speaker needs in addition
+		dies      bool              // the speaker, during the solo
+		rests     bool              // the other
+	}{
+		"one machine":           {processor: 1, rests: true},
+		"two machines":          {processor: 2},
+		"a much slower speaker": {processor: 1, call: 2 * wholeTime},
+		"a speaker that dies":   {processor: 1, dies: true},
+	} {
+		n := unpaid(t, 1, true)
+		speaker, other := n.peers[0], n.peers[1]
+		n.withRows()
+		speaker.offer.Processor, other.offer.Processor = c.processor, 1
+		speaker.call = c.call
+		view := n.viewOf(speaker)
+		view.Speaks = true
+		n.step(speaker, view)
+		if c.dies {
+			n.when(func() bool { return speaker.actions[Alone] > 0 }, func() { n.kill(speaker) })
+		}
+		n.run()
+		n.requireMissed(0)
+		shared := other.actions[Apply]
+		paused := other.stepped[shared].Sub(other.stepped[shared-1]) > 2*wholeTime
+		if other.actions[Alone] == 0 || paused != c.rests {
+			t.Errorf("%s: the other peer has had %v, at %v", name, other.actions, other.stepped)
+		}
+	}
+}
+
 func TestThereIsNoSoloBesideAReleasedAgent(t *testing.T) {
 	n := unpaid(t, 1, true)
 	n.peers[1].self.Version = 0
@@ -103,6 +136,20 @@ func TestPeersShareAgainFromTheFastestOnesStateWhenASoloEnds(t *testing.T) {
 	hasCopied := fast.actions[Load] == 0 && slow.actions[Load] == 1
 	if fast.actions[Alone] == 0 || !hasCopied || slow.Report().Division.Peers != 2 {
 		t.Errorf("the peers have had %v and %v, and end with %+v", fast.actions, slow.actions, slow.Report())
+	}
+}
+
+func TestAStandbyThatNeverCatchesUpLeadsToAnotherSolo(t *testing.T) {
+	n := unpaid(t, 1, true)
+	fast, slow := n.peers[0], n.peers[1]
+	slow.call = 1000 * wholeTime // its log stays full during its first step alone, as that of a loop which cannot skip
+	n.when(func() bool { return fast.actions[Alone] > 0 }, func() {
+		fast.trainer.solo.until = fast.head.Step + 1
+		fast.copying = wholeTime
+	})
+	n.run()
+	if fast.verdict.solos != 2 || fast.head.Step != testSteps {
+		t.Errorf("the fast peer has had %d solos and %v", fast.verdict.solos, fast.actions)
 	}
 }
 

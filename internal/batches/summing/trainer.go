@@ -15,6 +15,7 @@ type trainer struct {
 	gradients map[Range]*draft
 	order     []int         // to which their ranges refer
 	applied   gradient.Bits // the code of its last sum
+	hasLoaded bool          // its last instruction was Load
 	usage     Usage         // including the current step
 	sums      Sums
 	timing    timing
@@ -132,6 +133,7 @@ func (m *Machine) dropChunks() {
 
 func (m *Machine) instruct(i Instruction) {
 	m.trainer.asks = false
+	m.trainer.hasLoaded = i.Action == Load
 	m.trainer.timing.instructed = m.now
 	m.emit(i)
 }
@@ -144,6 +146,8 @@ func (m *Machine) answerTrainer() bool {
 	}
 	task, plan := m.nextTask()
 	switch next := m.log.after(t.next); {
+	case t.solo != solo{} && m.rests():
+		return false
 	case t.solo != solo{}:
 		m.instructSolo()
 	case len(m.view.Peers) == 0 && s.At == s.Head && s.Results == nil:

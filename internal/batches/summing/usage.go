@@ -54,6 +54,7 @@ func (s *Sums) Add(bits gradient.Bits) {
 type Report struct {
 	Division protocol.Division // of the trainer's last batch
 	Solo     string            // why each peer trains the script's batches by itself, or ""
+	Loads    bool              // the trainer takes the state of another peer in place of that batch
 	Bits     gradient.Bits     // of its sum
 	Sums     Sums
 	Usage    map[protocol.Peer]Usage // of this peer and its neighbours, if that batch was shared
@@ -61,7 +62,7 @@ type Report struct {
 
 // Report returns a new report.
 func (m *Machine) Report() Report {
-	r := Report{Division: m.division, Solo: m.trainer.solo.why, Sums: m.trainer.sums}
+	r := Report{Division: m.division, Solo: m.trainer.solo.why, Loads: m.trainer.hasLoaded, Sums: m.trainer.sums}
 	if r.Division.Shared() {
 		r.Bits = m.trainer.applied
 		r.Usage = map[protocol.Peer]Usage{}

@@ -106,10 +106,18 @@ func (m *Machine) combinedSpeed() (speed float64) {
 func (m *Machine) judge(p *Plan) {
 	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
 	m.countAbsence(hasRival, 1)
-	if !m.mustShare() && m.fastestStep() > 0 && m.self.Last != nil && len(p.Members) > 1 {
+	isTimed := m.fastestStep() > 0 && m.self.Last != nil
+	if !m.mustShare() && isTimed && (len(p.Members) > 1 || m.retriesInVain()) {
 		m.judgeSpeed(p)
 	}
 	p.Solo = m.grantSolo(p)
+}
+
+// retriesInVain reports whether no other trainer follows the sums after a solo. A loop that cannot skip must first pass
+// through all steps by which it lags, and may never catch up.
+func (m *Machine) retriesInVain() bool {
+	mayFollow := func(l *link) bool { return l != m.self && l.Phase != Absent && !l.Full }
+	return m.verdict.solos > 0 && m.find(mayFollow) == nil
 }
 
 func (m *Machine) judgeSpeed(p *Plan) {
@@ -119,7 +127,7 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	isSlower := took > maxSlowness
 	// Pays expects nothing of the gain if one peer trains most rows. Equal peers do that only if calls are costly.
 	areEqual := m.combinedSpeed() > equalSpeed*float64(len(p.Members))
-	prefersGain := m.gainMayPay() && (!pays || isSlower && areEqual)
+	prefersGain := len(p.Members) > 1 && m.gainMayPay() && (!pays || isSlower && areEqual)
 	v.slow <<= 1
 	if prefersGain || isSlower {
 		v.slow |= 1
@@ -168,16 +176,21 @@ func (m *Machine) giveUp(why string) {
 // to give up the result of one machine.
 func (m *Machine) usualTime(p *Plan) protocol.Duration {
 	var longest, usual protocol.Duration
+	var fastest *link // with a portion
 	for _, l := range m.group {
 		var work protocol.Duration
 		for _, r := range m.resultsOf(l) {
 			work += r.Work
 		}
 		longest = max(longest, work)
-		if l.Phase != Absent && l.wholeStep() == m.fastestStep() { // an absent trainer may have no offer
-			t, b := l.trainer(), stepcost.Batch{Parts: l.Offer.Parts()}
-			usual = max(usual, t.Work.Times(t.Share(b, t.RangeLoad(b, 0, p.partsOf(l.id)))))
+		hasWorked := l.Phase != Absent && l.wholeStep() > 0 && p.partsOf(l.id) > 0 // an absent trainer may have no offer
+		if hasWorked && (fastest == nil || l.wholeStep() < fastest.wholeStep()) {
+			fastest = l
 		}
+	}
+	if fastest != nil {
+		t, b := fastest.trainer(), stepcost.Batch{Parts: fastest.Offer.Parts()}
+		usual = t.Work.Times(t.Share(b, t.RangeLoad(b, 0, p.partsOf(fastest.id))))
 	}
 	return m.now.Sub(m.round.opened) - max(longest-usual, 0)
 }

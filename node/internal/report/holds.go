@@ -40,7 +40,7 @@ func (r *Reporter) Limits(block worker.Result) {
 	r.missed = cmp.Or(block.Missed, r.missed)
 	r.seen = cmp.Or(block.Seen, r.seen)
 	noGain := block.Course.MaxGain == 1
-	usesGain := r.averaged && r.usage.averaged > 0 && !r.usage.isShared()
+	usesGain := r.averaged && r.usage.averaged > 0 && !r.usage.followsScript()
 	if usesGain && noGain && r.hold != r.saidHold {
 		notice.News.Sayf(r.Say, "limit", "%s", r.hold)
 		r.saidHold = r.hold

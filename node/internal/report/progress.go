@@ -139,7 +139,12 @@ func (r *Reporter) printProgress(s Status) {
 	}
 	if p := s.Progress; p != nil {
 		company := partners(used, all, s.Links)
-		if r.usage.isShared() && used > 0 {
+		switch last := r.usage.last(); {
+		case last.Solo != "":
+			company = partners(0, 0, 0)
+		case last.Loads:
+			company = "catching up"
+		case last.Bits > 0 && used > 0:
 			company = "sharing batches with " + counted(used, "neighbour")
 		}
 		r.Say("%s   %s%s%s%s", p.Position(), loss, company, p.Pace(), r.slowest()+r.shards())

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/observe"
@@ -49,35 +48,40 @@ func (r *Reporter) Sharing(last summing.Report) {
 
 func (u *usage) count(last summing.Report, hasAveraged bool) {
 	u.sums = cmp.Or(last.Sums, u.sums)
-	switch wasShared := u.isShared(); {
-	case last.Division.Shared():
+	switch {
+	case last.Division.Shared() || last.Loads:
 	case last.Solo != "":
 		u.alone++
-	case last.Division.Obstacle != "" || hasAveraged && !wasShared && !u.isSolo(): // the mix is that of the block before
+	case last.Division.Obstacle != "" || hasAveraged && !u.followsScript(): // the mix is that of the block before
 		u.averaged++
 	}
 }
 
-// isShared reports whether the last batch was.
-func (u *usage) isShared() bool { return u.bits() > 0 }
+// last returns the report of the last block, or the zero one.
+func (u *usage) last() (last summing.Report) {
+	if len(u.recent) > 0 {
+		last = u.recent[len(u.recent)-1]
+	}
+	return last
+}
 
-func (u *usage) isSolo() bool { return len(u.recent) > 0 && u.recent[len(u.recent)-1].Solo != "" }
+// followsScript reports whether the last block has led to the model of one machine, without an average.
+func (u *usage) followsScript() bool {
+	last := u.last()
+	return last.Bits > 0 || last.Solo != "" || last.Loads
+}
 
 // sharedAll reports whether the peers have shared batches, and have never averaged their models instead.
 func (u *usage) sharedAll() bool { return u.sums.All > 0 && u.averaged == 0 }
 
-func (u *usage) bits() gradient.Bits {
-	if len(u.recent) == 0 {
-		return 0
-	}
-	return u.recent[len(u.recent)-1].Bits
-}
-
 // SharesBatches reports whether the peer has shared its last batch, or trained it in a solo.
-func (r *Reporter) SharesBatches() bool { return r.usage.isShared() || r.usage.isSolo() }
+func (r *Reporter) SharesBatches() bool { return r.usage.followsScript() }
+
+// IsSolo returns observe.Progress.Solo.
+func (r *Reporter) IsSolo() bool { return r.usage.last().Solo != "" }
 
 // SumBits returns observe.Progress.SumBits.
-func (r *Reporter) SumBits() int { return int(r.usage.bits()) }
+func (r *Reporter) SumBits() int { return int(r.usage.last().Bits) }
 
 func sharesOf(u summing.Usage) observe.Sharing {
 	total := max(observe.Number(u.Computing)+observe.Number(u.Waiting)+observe.Number(u.Exchanging), 1)

@@ -46,6 +46,11 @@ func TestTheRowsShowTheLastStepsAndTheSummaryTheWorst(t *testing.T) {
 	const row = "trained 25 % of each batch; 62 % computing, 25 % waiting, 12 % exchanging"
 	share(10, gradient.Exact)
 	expect("exact", row)
+	r.lastMix.Used = make([]protocol.Source, 1) // as the lifecycle reports a shared step
+	for _, last := range []summing.Report{{Solo: "a reason"}, {Loads: true}, {Loads: true}} {
+		r.Sharing(last)
+	}
+	expect("exact: the peers summed their gradients in float32 for 10 steps, and otherwise each trained alone", "")
 	share(2, 8)
 	share(1, gradient.Exact)
 	expect("compressed: 2 of 13 sums of gradients had as few as 8 bits", row)

@@ -52,6 +52,10 @@ function drawGain({ progress, ended, plain }) {
   const line = find("#gain");
   line.hidden = !progress || ended !== "" || progress.step === progress.total || (plain && progress.step === 0);
   if (!progress) return;
+  if (progress.solo) {
+    setText(line, "The fastest peer trains alone, and the others stand by");
+    return;
+  }
   if (progress.sum_bits) {
     const sums = progress.sum_bits === 32 ? "exact sums" : `gradients compressed to ${progress.sum_bits} bits`;
     setText(line, `The peers share each batch · ${sums}`);

@@ -10,7 +10,7 @@
  *   note?: string, actions?: string[]}} Run
  * @typedef {{id: string, what: string, next: string, text?: string, peers: string[]}} Warning
  * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number,
- *   combined_speed?: number, exchange_steps?: number, sum_bits?: number}} Progress
+ *   combined_speed?: number, exchange_steps?: number, sum_bits?: number, solo?: boolean}} Progress
  * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
  *   warnings: Warning[], progress?: Progress, scores?: Scores, plain?: boolean}} Mesh
  * @typedef {{rows: number, loss?: number, accuracy?: number, rmse?: number}} Score

@@ -11,6 +11,7 @@ from typing import Any
 from .._checks.watch import ModuleWatch, local
 from .._clock import slowdown
 from .._clock.overhead import overhead
+from .._devices.processor import processor
 from .._devices.transfers import wait_for
 from .._session import verification
 from ..mesh import Mesh
@@ -224,8 +225,9 @@ class Sharing:
         course = {"total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
         min_bits = codes.EXACT if verification.compares() else self.replica.min_bits()
         coding = {"size": vector.size, "coded": vector.gradients.size, "min_bits": min_bits}
+        place = {"processor": processor() if vector.is_on_host else 0}
         fields: dict[str, Any] = {
-            "offer": {**batch.layout._asdict(), **course, **coding, **self.holds()},
+            "offer": {**batch.layout._asdict(), **course, **coding, **place, **self.holds()},
             "step": clock.origin + batch.number,
             "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
             "depth": self.replica.counts.depth,

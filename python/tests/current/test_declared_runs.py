@@ -52,10 +52,18 @@ def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_resu
     output = launch(tmp_path, f"loop.py unpaced {words}", "--peers=2 --loss=mean")
     expected = alone(tmp_path, f"loop.py unpaced {words}")
     assert output.count("the fastest peer trains at its own speed") == 1, output
-    assert "method     exact" in output and "warning" not in output and "the same on all peers" in output, output
-    for peer in results(tmp_path):
-        assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
-        assert peer["trained"][-ROWS:] == expected["trained"][-ROWS:]
+    assert "method     exact" in output and "warning" not in output, output
+    result = json.loads((tmp_path / "result.json").read_text())  # the launcher does not wait for the other peer
+    assert result["weights"] == pytest.approx(expected["weights"], abs=1e-5)
+    assert result["trained"][-ROWS:] == expected["trained"][-ROWS:]
+
+
+@pytest.mark.long
+def test_a_peer_that_stands_by_completes_the_run_if_the_other_dies(tmp_path):
+    output = launch(tmp_path, "loop.py unpaced dies-late", "--peers=2 --loss=mean")
+    result = json.loads((tmp_path / "result.json").read_text())
+    assert "own speed" in output and "from peer-2" in output and "missing" not in output, output
+    assert result["weights"] == pytest.approx(alone(tmp_path, "loop.py unpaced")["weights"], abs=1e-5)
 
 
 @pytest.mark.long

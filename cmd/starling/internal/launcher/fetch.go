@@ -185,6 +185,8 @@ func caveat(v, from View, peers int) string {
 	case v.Phase == host.Running:
 		return fmt.Sprintf("%s has not finished, and still runs (%s): %s waits for it, and %s ends it", name, v.Activity(),
 			hint.Command("run", "attach"), hint.Command("run", "stop"))
+	case v.Phase == host.Stopped && v.stoodByFor(from):
+		return ""
 	case v.Phase != host.Finished:
 		return name + " has not finished, so the run has ended without it"
 	case v.Error != "" && from.Error == "":

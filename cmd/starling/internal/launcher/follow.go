@@ -41,6 +41,7 @@ type View struct {
 	loadTime  time.Duration   // for which the launcher has seen it load
 	summary   []notice.Notice // what its agent has said of the run at its end
 	refusal   string          // why it and another peer of the run refuse each other; empty once it trains or ends
+	hadSolo   bool            // it has been seen in one, so the other peers may be far behind it
 	wasEnding bool            // that was its activity when its agent last answered
 }
 
@@ -54,6 +55,7 @@ func (v *View) record(status host.Status, asked time.Time) {
 	v.Answered = status.State != nil || v.Answered && sameAgent
 	if status.State != nil && status.State.Progress != nil {
 		v.total = cmp.Or(status.State.Progress.Total, v.total)
+		v.hadSolo = v.hadSolo || status.State.Progress.Solo
 	}
 	hasStepped := status.State != nil && status.State.StepTime > 0
 	if hasStepped || status.Phase != host.Running {
@@ -312,8 +314,8 @@ func (f *follower) leaveRunning(problem, advice string) error {
 func (f *follower) stopRemaining(ctx context.Context, r *Run, views []View) {
 	var remaining []*View
 	for i, v := range views {
-		superseded := v.Phase == host.Running && limitAtEnd(v, views) == shortLimit
-		if superseded {
+		superseded := v.Phase == host.Running && limitAtEnd(v, views) <= shortLimit
+		if superseded && !slices.ContainsFunc(views, v.stoodByFor) {
 			f.Say("stopping", "%s (%s), because the run has finished without it", v.Peer.Name, v.Activity())
 		}
 		if superseded || v.Phase == host.Interrupted {

@@ -210,6 +210,8 @@ func limitAtEnd(v View, views []View) time.Duration {
 		return noLimit
 	case v.evaluates(), mayFetch:
 		return longLimit
+	case slices.ContainsFunc(views, v.stoodByFor):
+		return 0
 	case slices.ContainsFunc(views, v.supersededBy):
 		return shortLimit
 	case activity == training:
@@ -242,6 +244,11 @@ func (v View) supersededBy(other View) bool {
 	}
 	hasSteps := v.Saved.Steps > 0 || v.State != nil && v.State.Step > 0
 	return !hasSteps && !v.Silent
+}
+
+// stoodByFor reports whether v is not expected to finish, because another peer has done so after a solo.
+func (v View) stoodByFor(other View) bool {
+	return v.takesAllSteps && other.hadSolo && v.supersededBy(other)
 }
 
 // over reports whether the launcher has nobody left to wait for in the current holdup.

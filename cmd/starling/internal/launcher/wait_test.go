@@ -20,16 +20,20 @@ func atStep(step, total uint64, warning string) host.Status {
 
 // answers has what each kind of peer has answered so far, in a run of 100 steps.
 var answers = map[string][]host.Status{
-	"loading":    {{Phase: host.Running}},
-	"ready":      {atStep(0, 0, "")},
-	"released":   {{Phase: host.Running, State: &observe.State{}, MinPeers: 1}},
-	"reloading":  {atStep(50, 100, ""), {Phase: host.Running, Starts: 2}},
-	"fetching":   {{Phase: host.Running, State: &observe.State{Peers: []observe.PeerState{{Neighbour: true}}}}},
-	"training":   {atStep(50, 100, "")},
-	"longer":     {atStep(50, 200, "")},
-	"own":        {atStep(50, 0, "")},
-	"declared":   {atStep(50, 0, "")},
-	"speaker":    {{Phase: host.Finished, Position: 100, Role: host.Role{Speaks: true}}},
+	"loading":   {{Phase: host.Running}},
+	"ready":     {atStep(0, 0, "")},
+	"released":  {{Phase: host.Running, State: &observe.State{}, MinPeers: 1}},
+	"reloading": {atStep(50, 100, ""), {Phase: host.Running, Starts: 2}},
+	"fetching":  {{Phase: host.Running, State: &observe.State{Peers: []observe.PeerState{{Neighbour: true}}}}},
+	"training":  {atStep(50, 100, "")},
+	"longer":    {atStep(50, 200, "")},
+	"own":       {atStep(50, 0, "")},
+	"declared":  {atStep(50, 0, "")},
+	"speaker":   {{Phase: host.Finished, Position: 100, Role: host.Role{Speaks: true}}},
+	"soloist": {
+		{Phase: host.Running, State: &observe.State{Progress: &observe.Progress{Solo: true}}},
+		{Phase: host.Finished, Position: 100, Role: host.Role{Speaks: true}},
+	},
 	"own-stall":  {atStep(50, 0, stallWarning)},
 	"hung":       {atStep(100, 100, stallWarning)},
 	"frozen":     {atStep(50, 100, ""), {Phase: host.Running, Silent: true}},
@@ -60,10 +64,11 @@ func viewsAt(kinds string, at time.Duration) (views []View) {
 func TestHowLongTheLauncherWaits(t *testing.T) {
 	t.Parallel()
 	for want, runs := range map[time.Duration][]string{
-		0: {"finished+finished", "finished+down", "finished+dead", "failed+dead"},
+		0: {"finished+finished", "finished+down", "finished+dead", "failed+dead", "soloist+declared"},
 		shortLimit: {
 			"ready+dead", "ready+ready+dead", "ready+failed", "released+ready+dead", "finished+training+training",
 			"finished+hung", "finished+frozen", "finished+loading", "finished+reloading", "finished+ready", "speaker+declared",
+			"soloist+training",
 		},
 		loadLimit: {"ready+loading", "ready+down", "ready+frozen", "ready+loading+dead"},
 		longLimit: {

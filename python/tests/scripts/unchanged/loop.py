@@ -113,7 +113,7 @@ count = 0
 for epoch in range(EPOCHS):
     for x, y, numbers in batches():
         count += 1
-        if "dies" in WORDS and count == 20 and "peer-1" in os.getcwd():
+        if count == (20 if "dies" in WORDS else 30 if "dies-late" in WORDS else 0) and "peer-1" in os.getcwd():
             open("died", "w").close()
             os.kill(os.getpid(), signal.SIGKILL)
         if "dies" in WORDS and count > 20 and not os.path.exists("../../returned"):  # the run must outlast the restart
