@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,35 +16,16 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// smallDisk is set in the environment of a test binary that may mount file systems.
-const smallDisk = "STARLING_TEST_SMALL_DISK"
-
-// fullDisk mounts a small file system and fills it with a file.
-func fullDisk(t *testing.T, size string, bytes int) (dir, filler string) {
-	t.Helper()
-	dir = t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
-	filler = filepath.Join(dir, "photos")
-	if err := os.WriteFile(filler, make([]byte, bytes), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return dir, filler
-}
-
 // Checkpoints go to a real file system that is full at first.
 func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
 	c := soloConfig(t)
 	c.Observe.Events.Level = DefaultConfig().Observe.Events.Level // an event for every step can overflow the log's queue
-	dir, filler := fullDisk(t, "128k", 120<<10)
+	dir, filler := testkit.FullDisk(t, "128k", 120<<10)
 	c.Checkpoint.Dir, c.Checkpoint.Keep = settings.Path(filepath.Join(dir, "ckpt")), 1
 	var s console
 	r := startWithConsole(t, c, &s)
@@ -73,12 +52,11 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 func TestFullDiskInPlace(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
 	c := trickleConfig(t, "a")
-	dir, filler := fullDisk(t, "16m", 0)
+	dir, filler := testkit.FullDisk(t, "16m", 0)
 	c.Checkpoint.Dir, c.Checkpoint.Keep = settings.Path(dir), 1
 	body := tensor.Spec{Name: "body", Shape: []int{1 << 20}, Type: tensor.F32}
 	startScripted(t, c, remote.Copied, 1, body).end(t)
@@ -99,12 +77,11 @@ func TestFullDiskInPlace(t *testing.T) {
 
 func TestFullDiskFailsTheFinalCheckpointInPlace(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
 	c := trickleConfig(t, "a")
-	dir, _ := fullDisk(t, "1m", 0)
+	dir, _ := testkit.FullDisk(t, "1m", 0)
 	c.Checkpoint.Dir = settings.Path(dir)
 	a := startScripted(t, c, remote.Copied, 1, tensor.Spec{Name: "body", Shape: []int{1 << 19}, Type: tensor.F32})
 	a.script.step()
@@ -117,12 +94,11 @@ func TestFullDiskFailsTheFinalCheckpointInPlace(t *testing.T) {
 
 func TestFullEventLogDiskIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
 	c := soloConfig(t)
-	dir, filler := fullDisk(t, "8m", 8<<20)
+	dir, filler := testkit.FullDisk(t, "8m", 8<<20)
 	c.Observe.Events.File = settings.Path(filepath.Join(dir, "events.jsonl"))
 	var s console
 	r := startWithConsole(t, c, &s)
@@ -140,19 +116,10 @@ func TestFullEventLogDiskIsReportedOnce(t *testing.T) {
 // Attaching fails while shared memory is full and succeeds once space is freed.
 func TestFullSharedMemory(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Unmount(dir, syscall.MNT_DETACH)
-	filler := filepath.Join(dir, "of others")
-	if err := os.WriteFile(filler, make([]byte, 64<<10), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	dir, filler := testkit.FullDisk(t, "64k", 64<<10)
 	c := attachConfig(t, "a")
 	c.Worker.Memory = settings.Path(dir)
 	over := make(chan (<-chan loopResult), 1)
@@ -180,40 +147,18 @@ func TestFullSharedMemory(t *testing.T) {
 	}
 }
 
-// runInMountNamespace reruns the test in private user and mount namespaces.
-func runInMountNamespace(t *testing.T) {
-	t.Helper()
-	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
-	again.Env = append(os.Environ(), smallDisk+"=1")
-	root := []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
-	again.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS, UidMappings: root, GidMappings: []syscall.SysProcIDMap{
-			{ContainerID: 0, HostID: os.Getgid(), Size: 1},
-		},
-	}
-	var out strings.Builder
-	again.Stdout, again.Stderr = &out, &out
-	if err := again.Start(); err != nil {
-		t.Skipf("user namespaces are unavailable: %v", err)
-	}
-	if err := again.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, out.String())
-	}
-}
-
 // The disk has room for the model, but not for the estimates of the neighbour as well.
 func TestTheLastModelIsSavedWithoutItsLinksOnAFullDisk(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
 	body := tensor.Spec{Name: "body", Shape: []int{100_000}, Type: tensor.F32}
 	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, body)
 	waitA := a.script.runOn()
 	c := attachConfig(t, "b", a.Addrs()...)
-	dir, _ := fullDisk(t, "1500k", 0)
+	dir, _ := testkit.FullDisk(t, "1500k", 0)
 	c.Checkpoint.Dir, c.Checkpoint.Every = settings.Path(dir), settings.Duration(time.Hour)
 	b := startScripted(t, c, remote.Shared, 1, body)
 	b.script.stepUntil("a link", b.says("joined     a"))

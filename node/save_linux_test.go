@@ -20,8 +20,7 @@ import (
 func TestTheLastModelReplacesAnOlderCheckpoint(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
-	if os.Getenv(smallDisk) == "" {
-		runInMountNamespace(t)
+	if !testkit.MayMount(t) {
 		return
 	}
 	endings := map[string]func(*testing.T, *scriptedPeer){
@@ -36,7 +35,7 @@ func TestTheLastModelReplacesAnOlderCheckpoint(t *testing.T) {
 		for name, end := range endings {
 			t.Run(string(recipe)+" "+name, func(t *testing.T) {
 				c := attachConfig(t, "a")
-				dir, filler := fullDisk(t, "32m", 0)
+				dir, filler := testkit.FullDisk(t, "32m", 0)
 				c.Train.Recipe, c.Checkpoint.Dir, c.Checkpoint.Keep = recipe, settings.Path(dir), 3
 				every := c.Checkpoint.Every
 				c.Checkpoint.Every = settings.Duration(time.Hour)

@@ -93,10 +93,16 @@ func TestAScriptThatDiesBeforeItMapsLeavesNoFile(t *testing.T) {
 	mustBeEmpty(t, h.Memory)
 }
 
-func TestWithoutRoomVectorsPassThroughTheSocket(t *testing.T) {
+func TestWithoutAFolderVectorsPassThroughTheSocket(t *testing.T) {
 	t.Parallel()
+	mustUseTheSocket(t, filepath.Join(t.TempDir(), "missing"))
+}
+
+// mustUseTheSocket takes a step with two peers, of which one has a folder without room for shared memory.
+func mustUseTheSocket(t *testing.T, folder string) {
+	t.Helper()
 	hubs := linkedHubs(t, "a", "b")
-	hubs[0].Memory = filepath.Join(hubs[0].Memory, "missing")
+	hubs[0].Memory = folder
 	without, with := attach(t, hubs[0], shape, plain()), attach(t, hubs[1], shape, plain())
 	isRight := make(chan bool)
 	go func() { isRight <- with.step(0) }()
