@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -189,7 +190,8 @@ func figure(format string, n observe.Number) string {
 	return fmt.Sprintf(format, float64(n))
 }
 
-// runProgress returns the line of the peer that is furthest, or "" before the first step.
+// runProgress returns the line of the peer that is furthest, or "" before the first step. A standby that is
+// the last to report its progress does not show that of the run.
 func runProgress(views []launcher.View) string {
 	var furthest observe.Progress
 	var loss observe.Number
@@ -200,7 +202,8 @@ func runProgress(views []launcher.View) string {
 			}
 		}
 	}
-	if furthest.Step == 0 {
+	hasEnded := func(v launcher.View) bool { return v.Evaluates() || v.Complete() }
+	if isStandby := furthest.Solo && slices.ContainsFunc(views, hasEnded); furthest.Step == 0 || isStandby {
 		return ""
 	}
 	return fmt.Sprintf("%-10s %s   loss %s%s", "progress", furthest.Position(), figure("%.4g", loss), furthest.Pace())

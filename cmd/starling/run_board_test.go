@@ -41,6 +41,11 @@ progress   step 500 of 2000 (25 %)   loss 0.1235   1 min 15 s left   speed-up 1.
 	if got.WriteString(runProgress(views)); got.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", &got, want)
 	}
+	views[0].State.Progress.Solo = true
+	views[1].Status = host.Status{Phase: host.Finished}
+	if line := runProgress(views); line != "" {
+		t.Errorf("after another peer has finished, a standby shows %q", line)
+	}
 }
 
 func TestAHostCannotControlTheTerminal(t *testing.T) {

@@ -35,9 +35,9 @@ const (
 	soloFactor = 20
 	// askEvery is how often a trainer asks whether the solo goes on, if its steps are shorter.
 	askEvery = protocol.Second / 10
-	// A resting peer waits restFactor times as long as it trains. It never stops, so its script meets no timeout, and the
-	// run goes on even if the other's script hangs.
-	restFactor = 32
+	// rest is how long a resting peer waits for each answer. That is too short to count as a stalled step, and the run
+	// goes on even if the other peer's script hangs.
+	rest = 5 * protocol.Second
 	// speakersMargin is the factor on the speaker's step. Another peer must be that much quicker to train beside it,
 	// because two peers on one processor slow each other down by up to as much.
 	speakersMargin = 0.5
@@ -113,7 +113,7 @@ func (m *Machine) rests() bool {
 	if s.Speaks || s.Offer.Processor == 0 || m.find(takesPrecedence) == nil {
 		return false
 	}
-	return !m.passed(m.trainer.solo.askedAt.Add(restFactor * max(askEvery, m.WholeStep())))
+	return !m.passed(m.trainer.solo.askedAt.Add(rest))
 }
 
 // bySoloRank puts the fastest peer first, or the speaker if that is about as fast. A peer without a time comes last.

@@ -76,8 +76,8 @@ func (v View) Complete() bool { return v.Phase == host.Finished && v.StepsLeft =
 // mayRun reports whether the peer runs, or would not be seen if it did.
 func (v View) mayRun() bool { return v.Phase == host.Running || v.Err != nil }
 
-// evaluates reports whether the peer is past its last step, as far as the launcher knows.
-func (v View) evaluates() bool {
+// Evaluates reports whether the peer is past its last step, as far as the launcher knows.
+func (v View) Evaluates() bool {
 	return v.Activity() == ending || v.Activity() == silent && v.wasEnding
 }
 
@@ -104,7 +104,7 @@ func (l *waitList) holdupOf(views []View) holdup {
 	present := doing(views, ready)
 	needsMore := func(v View) bool { return cmp.Or(v.MinPeers, l.minPeers, len(views)) > len(present) }
 	held := slices.ContainsFunc(present, needsMore) && len(doing(views, training, stalled, ending)) == 0
-	works := len(doing(views, loading, ready, training)) > 0 || slices.ContainsFunc(views, View.evaluates)
+	works := len(doing(views, loading, ready, training)) > 0 || slices.ContainsFunc(views, View.Evaluates)
 	switch {
 	case held && len(doing(views, loading, ready)) < l.minPeers:
 		return lacking
@@ -206,9 +206,9 @@ func limitAtEnd(v View, views []View) time.Duration {
 	switch {
 	case activity == unreachable && hasResult:
 		return 0
-	case v.evaluates() && !hasResult:
+	case v.Evaluates() && !hasResult:
 		return noLimit
-	case v.evaluates(), mayFetch:
+	case v.Evaluates(), mayFetch:
 		return longLimit
 	case slices.ContainsFunc(views, v.stoodByFor):
 		return 0
@@ -276,7 +276,7 @@ func (l *waitList) news() (news []wait) {
 		return nil
 	}
 	for i, w := range l.waits {
-		endsWithout := l.holdup == underWay && w.Err != nil && slices.ContainsFunc(l.waits, wait.evaluates)
+		endsWithout := l.holdup == underWay && w.Err != nil && slices.ContainsFunc(l.waits, wait.Evaluates)
 		if !w.told && !endsWithout && w.elapsed() >= noticeAfter {
 			l.waits[i].told = true
 			news = append(news, w)
