@@ -85,6 +85,21 @@ func TestOnlyOnePeerOfAMachineTrainsDuringASolo(t *testing.T) {
 	}
 }
 
+func TestFarSlowerStepsEndATryEarlyOnlyAtItsBeginning(t *testing.T) {
+	n := unpaid(t, 2, true)
+	n.run()
+	if p := n.peers[0]; p.actions[Apply] > judgedSteps/2 || p.actions[Alone] == 0 {
+		t.Errorf("on a slow link, a peer has had %v", p.actions)
+	}
+	var v verdict
+	for step := range judgedSteps + judgedSteps/2 {
+		isDisturbed := step >= judgedSteps
+		if v.count(isDisturbed, isDisturbed); v.beginsFarOff() || v.isMostlySlow() {
+			t.Fatalf("step %d ends a try that has paid", step)
+		}
+	}
+}
+
 func TestThereIsNoSoloBesideAReleasedAgent(t *testing.T) {
 	n := unpaid(t, 1, true)
 	n.peers[1].self.Version = 0

@@ -15,6 +15,8 @@ import (
 // verdict is one peer's experience with sharing. The obstacle of any peer stops all.
 type verdict struct {
 	slow    uint16 // a bit for each of the last steps that it has led, set if it saved too little time
+	judged  int    // steps, in this try
+	farOff  int    // the last of those, as far as each was slower than farSlowness
 	absence int    // see countAbsence
 	drifts  int    // that have followed each other within maxRecords steps
 	drifted uint64 // the step of the last one
@@ -47,6 +49,8 @@ const (
 	judgedSteps = 16
 	// maxSlowness is the time of a step, in those of one machine, up to which sharing is worth keeping all peers current.
 	maxSlowness = 1.03
+	// farSlowness is that time from which a few steps show that sharing does not pay; see beginsFarOff.
+	farSlowness = 1.5
 	// equalSpeed is the mean speed, in units of the fastest, from which peers count as equal.
 	equalSpeed = 0.75
 )
@@ -128,19 +132,33 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	// Pays expects nothing of the gain if one peer trains most rows. Equal peers do that only if calls are costly.
 	areEqual := m.combinedSpeed() > equalSpeed*float64(len(p.Members))
 	prefersGain := len(p.Members) > 1 && m.gainMayPay() && (!pays || isSlower && areEqual)
-	v.slow <<= 1
-	if prefersGain || isSlower {
-		v.slow |= 1
-	}
-	switch {
-	case bits.OnesCount16(v.slow) <= judgedSteps/2 || v.slow&1 == 0:
-	case !prefersGain && m.canTrainAlone():
+	v.count(prefersGain || isSlower, took > farSlowness)
+	switch prefersSolo := !prefersGain && m.canTrainAlone(); {
+	case prefersSolo && (v.isMostlySlow() || v.beginsFarOff()):
 		m.self.WantsSolo = fmt.Sprintf("a shared step took %s, and one machine needs %s",
 			milliseconds(whole.Times(took)), milliseconds(whole))
-	case prefersGain || !pays:
+	case v.isMostlySlow() && (prefersGain || !pays):
 		m.pause("a shared step was not much shorter than a whole one")
 	}
 }
+
+func (v *verdict) count(isSlow, isFarOff bool) {
+	v.judged++
+	v.slow <<= 1
+	if isSlow {
+		v.slow |= 1
+	}
+	if v.farOff++; !isFarOff {
+		v.farOff = 0
+	}
+}
+
+func (v *verdict) isMostlySlow() bool {
+	return v.slow&1 == 1 && bits.OnesCount16(v.slow) > judgedSteps/2
+}
+
+// beginsFarOff ends a try early. Later in a run, a few slow steps are more likely a disturbance.
+func (v *verdict) beginsFarOff() bool { return v.judged <= judgedSteps && v.farOff >= judgedSteps/4 }
 
 func milliseconds(d protocol.Duration) string {
 	return fmt.Sprintf("%.1f ms", 1000*float64(d)/float64(protocol.Second))
