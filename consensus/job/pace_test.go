@@ -253,3 +253,19 @@ func TestTheSpeedupIncludesTheWaitForTheLastNeighbour(t *testing.T) {
 		t.Errorf("20 steps in the time of 30 have a speed-up of %.2f", s.Speedup)
 	}
 }
+
+func TestTheSpeedupOfASoloKeepsNoWarmUp(t *testing.T) {
+	j := founder("a")
+	for step := range 11 {
+		course := following
+		if course.Work = stepTime; step == 0 {
+			course.Work *= 10
+		}
+		j.Begin(1)
+		j.Tick(j.now.Add(course.Work))
+		j.Trained(protocol.Trained{Steps: 1, Step: float64(step + 1), Loss: 1, Course: course})
+	}
+	if !near(j.alone, j.elapsed) {
+		t.Errorf("steps of %.3f s in all would have taken one machine %.3f s", j.elapsed, j.alone)
+	}
+}
