@@ -15,9 +15,11 @@ func TestProgressFormat(t *testing.T) {
 		"step 7":                              {Step: 7},
 		"step 4000 of 4000 (100 %)":           {Step: 4000, Total: 4000},
 		"step 3999 of 4000 (99 %)   1 s left": {Step: 3999, Total: 4000, Remaining: 0.01},
-		"step 1200 of 4000 (30 %)   2 min 10 s left   speed-up 3.1x": {Step: 1200, Total: 4000, Remaining: 130, Speedup: 3.14},
-		"step 0 of 9 (0 %)   1 h 1 min left":                         {Total: 9, Remaining: 3700},
-		"step 0 of 9 (0 %)   2 d 3 h left":                           {Total: 9, Remaining: 51 * 3600},
+		"step 1200 of 4000 (30 %)   2 min 10 s left   speed-up 3.1x": {
+			Step: 1200, Total: 4000, Remaining: 130, Speedup: 3.14,
+		},
+		"step 0 of 9 (0 %)   1 h 1 min left": {Total: 9, Remaining: 3700},
+		"step 0 of 9 (0 %)   2 d 3 h left":   {Total: 9, Remaining: 51 * 3600},
 	} {
 		if got := p.Position() + p.Pace(); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -20,7 +20,7 @@ shift
 # marked prints the package and the name of each function that calls the mark.
 marked() {
   go list -f '{{$dir := .Dir}}{{range .TestGoFiles}}{{$dir}}/{{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$dir}}/{{.}}{{"\n"}}{{end}}' ./... |
-    tr '\n' '\0' | xargs -0 awk -v call="testkit[.]${mark}[(]" -v root="$PWD" '
+    tr '\n' '\0' | xargs -0 awk -v call="testkit[.]${mark}[[(]" -v root="$PWD" '
       /^func / { name = $2; sub(/[(].*/, "", name) }
       $0 ~ call { dir = substr(FILENAME, length(root) + 1); sub(/\/[^\/]*$/, "", dir); print "." dir, name }' |
     sort -u
