@@ -24,6 +24,8 @@ def test_an_adapter_on_a_device_needs_few_kernels_and_its_backward_pass_never_wa
                 kernels[name] += 1
             return result
 
+    for name in "Stream", "Event", "stream", "current_stream":  # importing device_group replaces them
+        monkeypatch.delitem(vars(device.backend), name, raising=False)
     monkeypatch.setattr(gradients, "DEVICE_BUCKET", gradients.DEVICE_BUCKET // 128)
     widths = [4096] * 9 + [1024] * 2 + [14336] * 3
     weights = [torch.nn.Parameter(torch.zeros(width // 8).to(device.NAME)) for width in widths * 32]
