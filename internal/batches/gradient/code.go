@@ -37,16 +37,16 @@ func EncodeScaled(dst []byte, values []float32, factor float32, bits Bits) (fini
 	finite = true
 	for lo := 0; lo < len(values); lo += tile {
 		size := min(tile, len(values)-lo)
-		out, scaled := dst[bits.bytes(lo):bits.bytes(lo+size)], room[:size]
-		if inPlace, aligned := floats.View(out); aligned && bits == Exact { // Encode then only checks
-			scaled = inPlace
+		out, source := dst[bits.bytes(lo):bits.bytes(lo+size)], values[lo:][:size]
+		if factor != 1 {
+			scaled := room[:size]
+			if inPlace, aligned := floats.View(out); aligned && bits == Exact { // Encode then only checks
+				scaled = inPlace
+			}
+			vec.Combine(scaled, zeros[:size], factor, source)
+			source = scaled
 		}
-		if factor == 1 {
-			scaled = values[lo:][:size]
-		} else {
-			vec.Combine(scaled, zeros[:size], factor, values[lo:][:size])
-		}
-		finite = Encode(out, Shape{Size: size, Coded: size}, scaled, bits) && finite
+		finite = Encode(out, Shape{Size: size, Coded: size}, source, bits) && finite
 	}
 	return finite
 }

@@ -141,7 +141,7 @@ func (r *Reporter) printProgress(s Status) {
 		company := partners(used, all, s.Links)
 		switch last := r.usage.last(); {
 		case last.Solo != "":
-			company = partners(0, 0, 0)
+			company = trainingAlone
 		case last.Loads:
 			company = "catching up"
 		case last.Bits > 0 && used > 0:
@@ -171,11 +171,13 @@ func (r *interval) codedRounds(elapsed time.Duration, used, all int) string {
 	return text
 }
 
+const trainingAlone = "training alone"
+
 // partners says how many of all neighbours the last mix used.
 func partners(used, all, links int) string {
 	switch {
 	case all == 0 && links == 0:
-		return "training alone"
+		return trainingAlone
 	case used == 0:
 		return "no neighbour's model has arrived"
 	case used == all:
