@@ -148,7 +148,8 @@ func RunScript(ctx context.Context, c *Config, say func(format string, args ...a
 		return err
 	}
 	say("trainer    joins the agent at %s", socket)
-	s := script.Start(script.Config{Worker: c.Worker}, socket, nil, say)
+	savedSteps := func() int { return newestSteps(string(c.Checkpoint.Dir)) }
+	s := script.Start(script.Config{Worker: c.Worker, SavedSteps: savedSteps}, socket, nil, say)
 	s.SetResumed(false)
 	select {
 	case end := <-s.Exited():
@@ -157,4 +158,16 @@ func RunScript(ctx context.Context, c *Config, say func(format string, args ...a
 		s.Stop(false, nil)
 		return ctx.Err()
 	}
+}
+
+// newestSteps returns the steps of the newest checkpoint in a store, or 0. It reads only the names.
+func newestSteps(dir string) (newest int) {
+	entries, _ := os.ReadDir(dir) // the agent may keep no checkpoints
+	for _, entry := range entries {
+		var steps int
+		if _, err := fmt.Sscanf(entry.Name(), "ckpt-%d", &steps); err == nil {
+			newest = max(newest, steps)
+		}
+	}
+	return newest
 }

@@ -144,6 +144,8 @@ type Batch struct {
 	Sums         bool   `json:"sums,omitempty"`     // it has offered the batch on its connection for sums
 	Position     uint64 `json:"position,omitempty"` // the clock after the step, if that was the script's own
 	Missed       uint64 `json:"missed,omitempty"`   // rows that the run's sums have lacked so far
+	// CannotSkip says that the client's loop takes every step from its first, so it cannot return after a restart.
+	CannotSkip bool `json:"cannot_skip,omitempty"`
 
 	// The agent ignores these fields, which clients of release 0.4.0 send.
 	Whole    bool    `json:"whole,omitempty"`    // it has trained the whole batch in place of its Portion

@@ -9,23 +9,12 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
-
-	"github.com/starling-ml/starling/internal/notice"
-	"github.com/starling-ml/starling/internal/subprocess"
 )
 
 // permanentError is a failure to start a command that a retry cannot fix.
 type permanentError struct{ error }
 
 func (u permanentError) Unwrap() error { return u.error }
-
-// causeOf returns why a script has failed. The last output of a killed one has nothing to do with its end.
-func causeOf(err error, stderr string) string {
-	if subprocess.Killed(err) {
-		return "it was killed, by a user or for lack of memory"
-	}
-	return notice.CauseIn(stderr)
-}
 
 // diagnoseStart turns an error that the user must fix into a permanentError with a hint.
 func diagnoseStart(program string, err error) error {

@@ -34,6 +34,8 @@ func (s *Supervisor) HandOver() bool {
 func (s *Supervisor) takeOver(next *owner) {
 	s.owner.Store(next)
 	s.trained.Store(false)
+	s.cannotSkip.Store(false)
+	s.progress.reset()
 	s.completed.Store(false)
 	s.handedOver.Store(false)
 	s.config.Gate.Proceed()

@@ -24,6 +24,8 @@ type Config struct {
 	config.Worker
 	BeforeStart func()         // may be nil
 	Gate        *sequence.Gate // may be nil
+	// SavedSteps returns the steps in the newest checkpoint of an agent in another process. It is nil otherwise.
+	SavedSteps func() int
 }
 
 // Supervisor runs a training script and restarts it when it fails.
@@ -36,7 +38,9 @@ type Supervisor struct {
 	handover   sync.Mutex  // orders HandOver and NoRestarts
 	handedOver atomic.Bool // the owner is ending, and the script waits for the next one
 
-	trained     atomic.Bool   // the script has completed a step, so a restart may succeed
+	trained     atomic.Bool // the script has completed a step, so a restart may succeed
+	cannotSkip  atomic.Bool // its loop could not return to the step that it has reached
+	progress    progress
 	completed   atomic.Bool   // see SetCompleted
 	resumeKnown chan struct{} // closed by SetResumed
 	resumeOnce  sync.Once
@@ -120,11 +124,12 @@ func (s *Supervisor) SetResumed(resumes bool) {
 	s.resumeOnce.Do(func() { close(s.resumeKnown) })
 }
 
-// run restarts the script until it succeeds, exhausts its restarts or is stopped. A run longer than maxBackoff resets
-// the count. A script that never trained, declared the wrong model or cannot be executed is not restarted.
+// run restarts the script until it succeeds, exhausts its restarts or is stopped. Only progress resets the count.
 func (s *Supervisor) run() {
 	s.explainLauncher()
-	backoff, failures := minBackoff, 0
+	s.hasProgressed() // the steps of an earlier script are not those of this one
+	var failures []failure
+	backoff := minBackoff
 	for {
 		began := time.Now()
 		stderr, err := s.runOnce()
@@ -135,26 +140,26 @@ func (s *Supervisor) run() {
 		if s.endsWithTheRun(err) {
 			return
 		}
-		if time.Since(began) > maxBackoff {
-			backoff, failures = minBackoff, 0
-			if s.listener() == nil {
-				s.trained.Store(true) // assumed, since only the agent sees its steps
-			}
+		if s.hasProgressed() {
+			s.trained.Store(true)
+			backoff, failures = minBackoff, nil
+		}
+		if s.listener() == nil && time.Since(began) > maxBackoff {
+			s.trained.Store(true) // assumed, since only the agent sees its steps
 		}
 		select {
 		case <-s.resumeKnown:
 		case <-s.ending:
 			return
 		}
-		incompatible := s.listener() != nil && s.listener().Incompatible()
-		overwrites := s.Completed() && len(s.config.Speakers) > 0 // it would skip its loop, and save empty results
-		permanent := errors.As(err, new(permanentError)) || overwrites || incompatible || !s.trained.Load()
-		if failures++; failures > s.config.Restarts || permanent {
-			s.exited <- Exit{ReasonFailed, fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, lastLines(stderr))}
+		failed := failure{err, stderr}
+		failures = append(failures, failed)
+		if len(failures) > s.config.Restarts || !s.mayReturn(err) {
+			s.exited <- Exit{ReasonFailed, explain(s.String(), failures)}
 			return
 		}
 		notice.Notice{
-			Kind: notice.Crash, Label: "trainer", Cause: causeOf(err, stderr),
+			Kind: notice.Crash, Label: "trainer", Cause: failed.cause(),
 			Text: fmt.Sprintf("%s: %v; it starts again in %s", s, err, backoff),
 		}.Say(s.say)
 		select {
@@ -164,6 +169,23 @@ func (s *Supervisor) run() {
 		}
 		backoff = min(2*backoff, maxBackoff)
 	}
+}
+
+// hasProgressed reports whether the script has made progress since the last call.
+func (s *Supervisor) hasProgressed() bool {
+	if s.config.SavedSteps != nil {
+		steps := s.config.SavedSteps()
+		s.progress.note(float64(steps), steps)
+	}
+	return s.progress.wasMade()
+}
+
+// mayReturn reports whether another start of a script that has failed with err could continue the run.
+func (s *Supervisor) mayReturn(err error) bool {
+	cannotStart := errors.As(err, new(permanentError))
+	incompatible := s.listener() != nil && s.listener().Incompatible()
+	overwrites := s.Completed() && len(s.config.Speakers) > 0 // it would skip its loop, and save empty results
+	return s.trained.Load() && !s.cannotSkip.Load() && !cannotStart && !incompatible && !overwrites
 }
 
 // endsWithTheRun reports whether a script has failed during shutdown. systemd and Slurm send SIGTERM to all processes
@@ -310,9 +332,14 @@ func (s *Supervisor) Exited() <-chan Exit {
 	return s.exited
 }
 
-// MarkTrained records that the script has completed a step. Ctrl-C then reaches only the agent again.
-func (s *Supervisor) MarkTrained() {
+// MarkTrained records that the script's latest steps have taken it to a position of the run. Ctrl-C then reaches only
+// the agent again.
+func (s *Supervisor) MarkTrained(position float64, done remote.Step) {
 	s.trained.Store(true)
+	s.progress.note(position, done.Steps)
+	if done.Batch.CannotSkip {
+		s.cannotSkip.Store(true)
+	}
 	s.terminal.Load().Reclaim()
 }
 
@@ -352,14 +379,4 @@ func (s *Supervisor) Stop(notified bool, abort <-chan struct{}) {
 	s.notified, s.abort = notified, abort
 	close(s.stopping)
 	<-s.done
-}
-
-// lastLines formats the end of a script's output as the suffix of an error message, or returns "".
-func lastLines(output string) string {
-	const most = 8
-	lines := subprocess.LastLines(output, most)
-	if lines == "" {
-		return ""
-	}
-	return "; its last lines:\n  " + strings.ReplaceAll(lines, "\n", "\n  ")
 }

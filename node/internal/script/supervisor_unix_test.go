@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/config"
 )
@@ -37,7 +38,8 @@ func TestOnlySIGTERMAwaitsTheShutdown(t *testing.T) {
 func TestTheLastLineOfAKilledScriptIsNotItsCause(t *testing.T) {
 	const line, killed = "loading the model", "it was killed, by a user or for lack of memory"
 	for script, want := range map[string]string{"kill -KILL $$": killed, "exit 137": killed, "exit 1": line} {
-		if got := causeOf(exec.Command("sh", "-c", script).Run(), line+"\n"); got != want {
+		failed := failure{exec.Command("sh", "-c", script).Run(), line + "\n"}
+		if got := notice.CauseIn(explain("sh", []failure{failed}).Error()); got != want {
 			t.Errorf("%s: the cause is %q, want %q", script, got, want)
 		}
 	}

@@ -67,6 +67,17 @@ func (e *External) current(place remote.Place) remote.Place {
 	return place
 }
 
+// reached returns the position in the run to which the steps of a result have taken the trainer.
+func (e *External) reached(r *Result, done remote.Step) float64 {
+	switch {
+	case done.Batch.Position > 0:
+		return float64(done.Batch.Position)
+	case e.clocked && done.Total > 0:
+		return e.told + float64(done.Steps)
+	}
+	return float64(e.place.Load().After(r.Steps).Step)
+}
+
 // recordCourse adds to a result what the trainer reports about its schedule.
 func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {

@@ -258,7 +258,7 @@ func (e *External) count(r *Result, done remote.Step) {
 	r.Steps, r.Last = r.Steps+done.Steps, done.Last
 	r.Batches, r.Split = cmp.Or(done.Batches, r.Batches), cmp.Or(done.Split, r.Split)
 	if e.script != nil {
-		e.script.MarkTrained()
+		e.script.MarkTrained(e.reached(r, done), done)
 	}
 	e.recordCourse(r, done)
 	e.recordLoss(r, done)

@@ -311,7 +311,8 @@ class Sharing:
         if not self.offers:
             self.close()
             return {}
-        return {"batch": {**step.batch.layout._asdict(), "sums": True, "position": position, "missed": counts.missed}}
+        batch = {**step.batch.layout._asdict(), "sums": True, "position": position, "missed": counts.missed}
+        return {"batch": {**batch, "cannot_skip": True} if self._session.clock.lacks_total else batch}
 
     def _pass_state(self, answer: Instruction) -> None:
         try:

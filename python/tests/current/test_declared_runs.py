@@ -106,7 +106,7 @@ def test_a_loop_that_has_trained_no_divided_batch_fails(tmp_path):
 def test_the_run_survives_its_first_peer_which_cannot_return(tmp_path):
     output = launch(tmp_path, "loop.py dies", flags("", "--set=worker.restarts=1"))
     result = json.loads((tmp_path / "result.json").read_text())
-    assert "can neither join this run nor resume it" in output
+    assert "starts again" not in output and "can neither join" not in output
     assert result["loss"] == pytest.approx(alone(tmp_path, "loop.py")["loss"], rel=0.1)
 
 
