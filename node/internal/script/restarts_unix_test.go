@@ -46,7 +46,8 @@ func TestOnlyProgressResetsTheCountOfRestarts(t *testing.T) {
 			s.SetResumed(false)
 			exit := <-s.Exited()
 			want := fmt.Sprintf("KeyError: %d", c.wantError)
-			if text := exit.Err.Error(); starts != len(c.from) || !strings.HasSuffix(text, want) || notice.CauseIn(text) != want {
+			text := exit.Err.Error()
+			if starts != len(c.from) || !strings.HasSuffix(text, want) || notice.CauseIn(text) != want {
 				t.Errorf("after %d starts: %v", starts, exit.Err)
 			}
 		})
