@@ -32,6 +32,7 @@ type agreement struct {
 	download *download
 	uploads  uploads
 	parts    *parts
+	watchdog *watchdog
 	// refused holds the neighbours whose parts did not match their record, or from which a transfer has failed.
 	refused map[consensus.Peer]bool
 }
@@ -44,13 +45,19 @@ const (
 	fetching                  // it copies a neighbour's
 	completing                // it has those parameters, and waits for the buffers
 	holding                   // it serves its model until the others have confirmed it
+	abandoned                 // it waits no longer
 )
 
-func newAgreement(m *Machine, e *ending) *agreement {
-	a := &agreement{
+func newAgreement(m *Machine, p *parts, w *watchdog) *agreement {
+	return &agreement{
 		own:   protocol.Final{Total: m.job.Total(), Shortfall: m.job.Shortfall(), Source: m.config.Self},
-		parts: newParts(m, e), uploads: uploads{}, refused: map[consensus.Peer]bool{}, buffers: m.config.Buffers,
+		parts: p, watchdog: w, uploads: uploads{}, refused: map[consensus.Peer]bool{}, buffers: m.config.Buffers,
 	}
+}
+
+// beginAgreement returns the agreement on the model of an ending.
+func beginAgreement(m *Machine, e *ending) *agreement {
+	a := newAgreement(m, newParts(m, e), &e.watchdog)
 	if e.average || e.shared {
 		a.own.Contributors = slices.Sorted(slices.Values(append(e.contributors, m.config.Self)))
 	}
@@ -63,7 +70,10 @@ func newAgreement(m *Machine, e *ending) *agreement {
 		for _, peer := range m.job.confirmed {
 			a.census.raise(peer, protocol.Confirmed)
 		}
+	} else if p := m.job.prefetched; p != nil && p.agreement.own.Total == a.own.Total {
+		p.install(m, a)
 	}
+	m.job.prefetched = nil
 	return a
 }
 
@@ -106,7 +116,13 @@ func (a *agreement) becomeHolding(m *Machine, record *protocol.Final) {
 		a.hear(p)
 	}
 	m.job.Settle(record.Shortfall)
-	m.ending.progressed(m.now)
+	a.watchdog.progressed(m.now)
+}
+
+// becomeAbandoned ends the agreement. The peer keeps the record that it holds, if any.
+func (a *agreement) becomeAbandoned(m *Machine) {
+	a.withdrawRequest(m)
+	a.state = abandoned
 }
 
 // holds reports whether the peer has the model of a record, which may be nil.
@@ -130,7 +146,7 @@ func (a *agreement) handle(m *Machine, ev consensus.Event) bool {
 		return a.parts.handleAccessed(e)
 	case consensus.Sent:
 		if a.uploads.resolve(e.To, e.Seq) {
-			m.ending.progressed(m.now)
+			a.watchdog.progressed(m.now)
 		}
 	case consensus.SendFailed:
 		a.uploads.resolve(e.To, e.Seq) // the neighbour repeats its request
@@ -148,7 +164,7 @@ func (a *agreement) handle(m *Machine, ev consensus.Event) bool {
 // advance runs after every event. It reports true once the agreement is over.
 func (a *agreement) advance(m *Machine, e *ending) bool {
 	if e.hurried {
-		a.withdrawRequest(m)
+		a.becomeAbandoned(m)
 		return true
 	}
 	a.parts.run(m)
@@ -165,9 +181,9 @@ func (a *agreement) advance(m *Machine, e *ending) bool {
 		m.inviteJoiners(e.retrying)
 		settled := len(a.awaited(m)) == 0 && a.neighboursKnow(m)
 		return !a.parts.busy() && (settled || e.expired(m.now))
-	case undecided, committing, completing:
+	case undecided, committing, completing, abandoned:
 	}
-	return e.hurried
+	return a.state == abandoned
 }
 
 // decide makes the transition that the neighbours' records call for, if any. No task is using the parameters.
@@ -185,7 +201,7 @@ func (a *agreement) decide(m *Machine, e *ending) {
 			a.becomeCommitting(m)
 		case m.job.hasNeighbours() && !e.expired(m.now):
 		case e.awaitsDecision: // a record of this peer would stop the others
-			e.hurried = true
+			a.becomeAbandoned(m)
 		default:
 			a.becomeCommitting(m)
 		}
@@ -209,7 +225,7 @@ func (a *agreement) decide(m *Machine, e *ending) {
 		default:
 			a.becomeFetching(best)
 		}
-	case committing:
+	case committing, abandoned:
 	}
 }
 

@@ -150,9 +150,11 @@ func scriptAlone(micro int) []float32 {
 }
 
 // deviation returns the distance of the final model from the script's, relative to the norm of that.
-func (s *sharedRun) deviation() float64 {
+func (s *sharedRun) deviation() float64 { return s.deviationOf("p0") }
+
+func (s *sharedRun) deviationOf(peer consensus.Peer) float64 {
 	alone := scriptAlone(s.micro)
-	return vec.Distance(s.Final("p0")[:dimension], alone) / vec.Distance(alone, make([]float32, dimension))
+	return vec.Distance(s.Final(peer)[:dimension], alone) / vec.Distance(alone, make([]float32, dimension))
 }
 
 func TestALonePeerThatCouldShareTrainsAsTheScript(t *testing.T) {

@@ -28,7 +28,7 @@ func (a *agreement) becomeCompleting(m *Machine, record *protocol.Final) {
 	a.census = census{}
 	a.download = &download{record: record, movedAt: m.now}
 	a.download.donor = a.chooseDonor(m)
-	m.ending.progressed(m.now)
+	a.watchdog.progressed(m.now)
 	m.emit(consensus.FetchBuffers{From: []consensus.Peer{a.download.donor}, Final: true})
 }
 
@@ -48,7 +48,7 @@ func (a *agreement) decideCompleting(m *Machine, best *protocol.Final) {
 // buffersOverdue reports whether the donor has used up the watchdog's patience. The activity of other peers does not
 // count: if they wait for the same script, each one that gave up would make the rest wait again.
 func (a *agreement) buffersOverdue(m *Machine) bool {
-	return a.state == completing && m.now >= a.download.movedAt.Add(m.ending.patience)
+	return a.state == completing && m.now >= a.download.movedAt.Add(a.watchdog.patience)
 }
 
 func (a *agreement) withdrawRequest(m *Machine) {

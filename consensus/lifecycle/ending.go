@@ -75,6 +75,9 @@ func (m *Machine) beginEnding(e *ending) {
 	e.pending = map[consensus.Peer]uint64{}
 	m.ending = e
 	m.join = nil
+	if m.job != nil {
+		m.job.prefetch = nil
+	}
 	if e.average && m.sharesOpenLoop() {
 		e.open = true
 		e.average = false // it would mix this model into that of a neighbour which has yet to apply the last sums
@@ -124,7 +127,7 @@ func (m *Machine) continueEnding() {
 		}
 		clear(m.neighbours.finals)
 		if m.agrees() && !m.Fetching() {
-			e.agreement = newAgreement(m, e)
+			e.agreement = beginAgreement(m, e)
 		}
 	}
 	switch {
@@ -189,6 +192,7 @@ func (m *Machine) handleRestart() {
 	m.ending = nil
 	if m.job != nil {
 		m.job.NewTrainer()
+		m.job.prefetched = nil
 		m.halted = false
 	}
 }

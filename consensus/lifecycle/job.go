@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
@@ -21,9 +22,13 @@ type clocked struct {
 	untold    []consensus.Peer // new neighbours
 
 	obstacle   string         // see Config.noSharing
+	stepped    bool           // a block has ended since the start
 	undivided  bool           // the trainer cannot share its batches
 	diverged   bool           // a block has, so the model may lack a shared step
 	lastSumsBy consensus.Time // see appliesLastSums; 0 at the start of each block
+
+	prefetch   *prefetch // nil unless the peer trains on while it fetches a final model
+	prefetched *prefetch // the complete one for which it has stopped, until the agreement begins
 
 	running  bool
 	started  consensus.Time // of the first Step
@@ -126,6 +131,9 @@ func (m *Machine) observeEvent(ev consensus.Event) (handled bool) {
 			return true
 		}
 	}
+	if p := cmp.Or(m.job.prefetch, m.job.prefetched); p != nil {
+		return p.handle(m, ev)
+	}
 	return m.Phase() == Finishing && m.ending.agreement != nil && m.ending.agreement.handle(m, ev)
 }
 
@@ -176,6 +184,7 @@ func (m *Machine) countBlock(done consensus.Trained) {
 	}
 	if done.Steps > 0 {
 		m.forgetFinal()
+		m.job.stepped = true
 		m.job.undivided = !done.Course.Layout.Divisible()
 	}
 	m.job.Trained(done)

@@ -307,6 +307,9 @@ func (m *Machine) Wake() consensus.Time {
 	if m.job != nil && m.job.lastSumsBy > m.now && !m.halted {
 		next = min(next, m.job.lastSumsBy)
 	}
+	if m.job != nil && m.job.prefetch != nil {
+		next = min(next, m.job.prefetch.retryAt)
+	}
 	return max(next, m.now)
 }
 

@@ -85,28 +85,64 @@ func (m *Machine) partnerLeft(e consensus.Left) {
 	}
 }
 
-// followStop ends training if a neighbour has reached the total. A less trained model stops nobody, and a peer that
-// lags trains on until there is a final model to fetch.
+// stopping is what a peer does about the neighbours that have stopped.
+type stopping int
+
+const (
+	trainOn       stopping = iota
+	stopWithModel          // see prefetch
+	stopNow
+)
+
+// followStop ends training if a neighbour has ended the run.
 func (m *Machine) followStop() {
 	j := m.job
+	switch m.stopping() {
+	case trainOn:
+		j.prefetch = nil
+	case stopWithModel:
+		if j.prefetch == nil {
+			j.prefetch = m.newPrefetch()
+		}
+		if j.prefetch.advance(m) {
+			j.prefetched = j.prefetch
+			j.prefetch = nil
+			j.Complete()
+		}
+	case stopNow:
+		j.prefetch = nil
+		j.Complete()
+	}
+}
+
+// stopping considers the neighbours that have reached the total, or have ended the run early. A less trained model
+// stops nobody, and a peer that lags trains on until there is a final model to fetch.
+func (m *Machine) stopping() stopping {
+	j, result := m.job, trainOn
 	if j.Done() || j.Total() == 0 || m.Phase() == Joining {
-		return
+		return trainOn
 	}
 	for peer, p := range j.Neighbours {
 		if m.hasStoppedEarly(peer) {
-			j.Complete()
+			return stopNow
 		}
 		if p.Stage < protocol.StageAveraging || p.Total != j.Total() || j.Lags(p.Position, j.ModelPosition()) {
 			continue
 		}
-		canFinish := !m.appliesLastSums()
-		if j.Lags(j.ModelPosition(), p.Position) {
+		lags := j.Lags(j.ModelPosition(), p.Position)
+		canFinish := !m.appliesLastSums() || j.prefetch != nil
+		if lags {
 			canFinish = j.partners[peer].offer(j.Total()) != nil
 		}
-		if canFinish && j.BelievesEnd() {
-			j.Complete()
+		switch {
+		case !canFinish || !j.BelievesEnd():
+		case m.prefetches(lags):
+			result = stopWithModel
+		default:
+			return stopNow
 		}
 	}
+	return result
 }
 
 // conclude reports whether a trainer that ends by itself has ended with the run. One that finds the run finished takes
@@ -121,14 +157,15 @@ func (m *Machine) conclude() bool {
 	return m.job.Conclude()
 }
 
-// offered reports whether a neighbour serves a final model that lacks no more training than this peer's.
+// offered reports whether the peer has prefetched a final model, or a neighbour serves one that lacks no more training
+// than this peer's.
 func (m *Machine) offered() bool {
 	for _, p := range m.job.partners {
 		if f := p.offer(m.job.Total()); f != nil && f.Shortfall <= m.job.Shortfall() {
 			return true
 		}
 	}
-	return false
+	return m.job.prefetched != nil
 }
 
 // required returns the partners that are not exempt, sorted.

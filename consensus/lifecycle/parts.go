@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -18,6 +19,8 @@ type parts struct {
 	store  *fragment.Store // nil in place, where the driver runs the tasks
 	model  []float32       // never modified; nil in place
 	draft  []float32       // a copy of model with the changes since keepDraft; nil: there are none
+
+	maxGrowth float64 // protocol.Task.Limit of a write
 
 	rounds  bool // the model has yet to be rounded
 	rounded bool // by this peer or by the source of its copy
@@ -46,7 +49,7 @@ const (
 func newParts(m *Machine, e *ending) *parts {
 	p := &parts{
 		layout: m.layout(), store: m.recipe.Store(), model: e.model, number: firstAccess,
-		rounds: m.recipe.CopyTime() > slowCopy,
+		rounds: m.recipe.CopyTime() > slowCopy, maxGrowth: health.MaxPartGrowth,
 	}
 	if !m.fragmented {
 		p.store = fragment.NewStore(p.layout.Params)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -142,7 +141,7 @@ func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fra
 	d.largest = max(d.largest, len(f.Data))
 	a.parts.rounded = f.Compact
 	task := protocol.Task{
-		Op: protocol.OpWrite, Index: f.Index, Data: f.Data, Compact: f.Compact, Limit: health.MaxPartGrowth,
+		Op: protocol.OpWrite, Index: f.Index, Data: f.Data, Compact: f.Compact, Limit: a.parts.maxGrowth,
 		Expect: &protocol.Expected{Hash: d.record.Parts[f.Index], Patch: p.patch},
 	}
 	if f.Compact && p.patch == nil {
@@ -162,7 +161,7 @@ func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fra
 			*p = wantedPart{state: written}
 			d.written++
 			a.announcePart(m, f.Index, from)
-			m.ending.progressed(m.now)
+			a.watchdog.progressed(m.now)
 		}
 	})
 	return true
@@ -210,14 +209,14 @@ func (a *agreement) serve(m *Machine, to consensus.Peer, f consensus.Fragment) b
 		return u.index == f.Index && (u.kind == f.Kind || f.Kind == protocol.FragmentFetch)
 	}
 	if slices.ContainsFunc(a.uploads[to], answers) {
-		m.ending.busy(m.now) // the link is slow, and the neighbour still waits
+		a.watchdog.busy(m.now) // the link is slow, and the neighbour still waits
 		return true
 	}
 	u := &upload{kind: f.Kind, index: f.Index}
 	a.uploads[to] = append(a.uploads[to], u)
 	a.parts.add(task, func(out protocol.Outcome) {
 		if out.Fault != 0 { // this peer's own model has diverged
-			m.ending.hurried = true
+			a.becomeAbandoned(m)
 			return
 		}
 		u.seq = m.sendFragment(to, consensus.Fragment{

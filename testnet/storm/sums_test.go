@@ -39,3 +39,14 @@ func TestSumsThatHaveFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestFrozenSumsThatHaveFailed(t *testing.T) {
+	for root, cause := range map[uint64]string{
+		4798: "two lagging peers had stopped for the final model when its only holder died",
+	} {
+		o, err := jobTrial(drawFrozenSums)(t.Context(), root, nil)
+		if err != nil || len(o.Findings) > 0 {
+			t.Errorf("seed %d, in which %s: %v, %v", root, cause, o.Findings, err)
+		}
+	}
+}
