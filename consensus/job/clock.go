@@ -122,8 +122,12 @@ func (j *Job) makeUp(steps int, slowness, gain float64) float64 {
 }
 
 // Conclude is called when the trainer ends by itself. It reports whether that is the end of the run for this peer. A
-// script stops when its next step would pass the total, which for a slow peer is before the clock gets there.
+// script stops when its next step would pass the total, which for a slow peer is before the clock gets there. A loop
+// without a total takes its last step for that, if it was a shared one.
 func (j *Job) Conclude() bool {
+	if j.Total() == 0 && j.course.Follows && j.Shares() {
+		j.course.Total = uint64(j.shared)
+	}
 	if j.Total() == 0 || !j.course.Follows {
 		return j.Done()
 	}

@@ -58,10 +58,8 @@ func newAgreement(m *Machine, p *parts, w *watchdog) *agreement {
 // beginAgreement returns the agreement on the model of an ending.
 func beginAgreement(m *Machine, e *ending) *agreement {
 	a := newAgreement(m, newParts(m, e), &e.watchdog)
-	if e.average || e.shared {
-		a.own.Contributors = slices.Sorted(slices.Values(append(e.contributors, m.config.Self)))
-	}
-	if e.stoppedAt > 0 {
+	a.own.Contributors = slices.Sorted(slices.Values(e.contributors))
+	if e.cause == decided {
 		a.own.StoppedAt = e.stoppedAt
 		a.own.Shortfall = 0
 	}
@@ -197,10 +195,10 @@ func (a *agreement) decide(m *Machine, e *ending) {
 		switch {
 		case best.Precedes(&a.own) && m.fragmented && !m.endsShared(): // no two averages have the same bits
 			a.becomeFetching(best)
-		case m.job.Done() || e.stoppedAt > 0:
+		case m.job.Done() || e.cause == decided:
 			a.becomeCommitting(m)
 		case m.job.hasNeighbours() && !e.expired(m.now):
-		case e.awaitsDecision: // a record of this peer would stop the others
+		case e.cause == awaitsDecision: // a record of this peer would stop the others
 			a.becomeAbandoned(m)
 		default:
 			a.becomeCommitting(m)

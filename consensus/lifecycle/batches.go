@@ -5,7 +5,6 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/internal/health"
-	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // noSharing returns why the configuration rules out the shared batches that it asks for, or "".
@@ -61,30 +60,20 @@ func (m *Machine) appliesLastSums() bool {
 // endsShared reports whether shared steps have led the peer to the total, so that it needs no final average.
 func (m *Machine) endsShared() bool { return m.job.SharedStep() >= float64(m.job.Total()) }
 
-// sharesOpenLoop reports whether the latest step was a shared one of a loop without a total.
-func (m *Machine) sharesOpenLoop() bool {
-	return m.job != nil && m.job.Shares() && m.job.Total() == 0 && m.job.Status().Follows
+// sharedContributors returns the peers that have taken the steps of this peer's model together. It is nil unless those
+// have led to the total, and the model may be the final one.
+func (m *Machine) sharedContributors() []consensus.Peer {
+	if !m.endsShared() || m.job.diverged || m.othersEndedFirst() {
+		return nil
+	}
+	return append(m.Sharing(nil).Peers, m.config.Self)
 }
 
-// awaitsOpenLoops reports whether a peer whose loop had no total keeps its links until the scripts of its neighbours
-// have ended too. They may still need its part of the last sums. One that lags would hold the run up, and can train
-// those steps itself.
-func (m *Machine) awaitsOpenLoops() bool {
-	if e := m.ending; !e.open || e.hurried || e.expired(m.now) {
-		return false
-	}
-	for _, p := range m.job.Neighbours {
-		if p.Follows && p.Stage == protocol.StageTraining && !m.job.Lags(p.Position, m.job.SharedStep()) {
-			return true
-		}
-	}
-	return false
-}
-
-// hasTakenLastStep reports whether a linked neighbour has taken all steps of this peer's loop without a total. The last
-// peer to end closes its links before its report of that arrives.
-func (m *Machine) hasTakenLastStep(peer consensus.Peer) bool {
-	return m.ending != nil && m.ending.open && m.job.partners[peer].report.Position >= m.job.SharedStep()
+// nearsTotal reports whether a partner's loop has no total, and may be about to end at this peer's. It may still need
+// this peer's part of the last sums. One that lags would hold the run up, and can train those steps itself.
+func (m *Machine) nearsTotal(p *partner) bool {
+	r, total := &p.report, float64(m.job.Total())
+	return r.Total == 0 && r.Follows && !p.stopped() && r.Position <= total && !m.job.Lags(r.Position, total)
 }
 
 // othersEndedFirst reports whether a neighbour already serves a whole final model. This peer then has the same, or has

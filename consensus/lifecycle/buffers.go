@@ -59,7 +59,7 @@ func (a *agreement) withdrawRequest(m *Machine) {
 
 func (m *Machine) handleBuffersFetched(ev consensus.BuffersFetched) {
 	e := m.ending
-	requested := m.Phase() == Finishing && e.agreement != nil && e.agreement.state == completing
+	requested := m.isAt(agreeing) && e.agreement.state == completing
 	switch {
 	case !requested:
 		m.emit(consensus.Ignored{Reason: consensus.ReasonKnown})

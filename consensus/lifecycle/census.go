@@ -52,6 +52,8 @@ func (c *census) list() (all []protocol.PeerState) {
 // health.AbsenceTimeout to return.
 func (a *agreement) awaits(m *Machine, peer consensus.Peer, p *partner) bool {
 	switch {
+	case m.nearsTotal(p):
+		return true
 	case !p.endsAt(a.own.Total) || a.refused[peer]:
 		return false
 	case p.linked:
@@ -118,11 +120,11 @@ func (a *agreement) neighboursKnow(m *Machine) bool {
 // while its trainer has yet to run an Access.
 func (m *Machine) Awaited() []consensus.Peer {
 	switch e := m.ending; {
-	case m.Phase() != Finishing || !e.together:
+	case m.Phase() != Finishing || !e.together():
 		return nil
-	case m.accessing || e.agreement != nil && e.agreement.parts.busy():
+	case m.accessing || e.stage == agreeing && e.agreement.parts.busy():
 		return []consensus.Peer{m.config.Self}
-	case e.agreement == nil:
+	case e.stage != agreeing:
 		return m.averagesWith()
 	case e.agreement.download != nil:
 		return []consensus.Peer{e.agreement.download.donor}

@@ -11,11 +11,12 @@ import (
 func (m *Machine) handleEndLoop(ev protocol.EndLoop) {
 	mayAgree := m.ending == nil && m.job != nil && m.config.Options.Robust == ""
 	if !mayAgree || !m.job.Status().Follows || m.job.Total() == 0 || m.conclude() {
-		m.dispatch(consensus.Finish{})
+		m.handleFinish()
 		return
 	}
-	e := &ending{together: true, awaitsDecision: !ev.Decides}
+	e := &ending{cause: awaitsDecision}
 	if ev.Decides {
+		e.cause = decided
 		e.stoppedAt = max(uint64(m.job.Position()), 1)
 		if len(ev.Params) > 0 && len(ev.Params) == len(m.recipe.Params()) && vec.Finite(ev.Params) {
 			e.chosen = ev.Params

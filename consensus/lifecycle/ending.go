@@ -7,63 +7,101 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// ending is the state of a peer from Finish or Leaving on.
+// ending is the state of a peer from Finish or Leaving on. It passes through these stages in order:
+//
+//	draining --> [averaging] --> [agreeing] --> ended
+//
+// Its cause and the state of the run at its beginning decide whether the peer averages; see takesAverage. It agrees if
+// it ends together with its neighbours; see agrees. Only the methods named become change the stage.
 type ending struct {
-	average      bool // the peer takes a final average
-	keepEstimate bool // see consensus.Leaving
-	hurried      bool // Leaving came during the final average, which then waits no longer
-	together     bool // the clock has reached the total, so the neighbours end too
-	open         bool // a loop without a total has ended after a shared step; see awaitsOpenLoops
-	began        consensus.Time
+	cause      cause
+	procedure  procedure
+	began      consensus.Time
+	stage      stage
+	afterDrain stage // averaging, or agreeing if the peer takes no final average
+	hurried    bool  // a later Leaving has ended all waits for neighbours
 
-	procedure
 	deadline consensus.Time            // of the current wait; Never if only the recipe waits
 	pending  map[consensus.Peer]uint64 // the Seq of the last estimates that await delivery; 0: it failed
 
 	// These are used if the peers end together.
 	watchdog
-	contributors []consensus.Peer   // the neighbours in the final average
-	shared       bool               // it has taken all its steps with them instead
-	agreement    *agreement         // follows the procedure
+	contributors []consensus.Peer   // whose training is in the model, this peer too; nil: it has missed the end
+	agreement    *agreement         // nil before that stage
 	told         protocol.Agreement // the last message to the neighbours
 	toldAt       consensus.Time
 
-	// These are set if the script has left its loop before the total; see handleEndLoop.
-	stoppedAt      uint64    // the clock at which this peer has decided to end the run
-	chosen         []float32 // the model that its script has ended with; nil in place
-	awaitsDecision bool      // another peer decides
+	// These are set for the cause decided.
+	stoppedAt uint64    // the clock at that time
+	chosen    []float32 // the model that the script has ended with; nil in place
 
-	ended  bool
 	model  []float32 // the result; nil in place
 	report consensus.Ended
 }
 
-// procedure is the part of an ending that depends on the recipe: wholeEnding or fragmentEnding.
+// stage is a part of an ending.
+type stage int
+
+const (
+	draining  stage = iota // the recipe completes what it has begun
+	averaging              // the peer takes the final average with its neighbours
+	agreeing               // it settles on one model with them (agreement.go)
+	ended
+)
+
+// cause is why a peer ends.
+type cause int
+
+const (
+	left           cause = iota // Leaving
+	metTarget                   // Leaving with KeepEstimate
+	finishedAlone               // Finish before the total, or without a clock
+	reachedTotal                // Finish at the total, which for a loop without one is its last shared step
+	decided                     // its script has ended the run before the total (early.go)
+	awaitsDecision              // its script has left its loop, and another peer decides
+)
+
+// together reports whether the neighbours end too.
+func (e *ending) together() bool { return e.cause >= reachedTotal }
+
+// procedure is the part of an ending that depends on the recipe: wholeEnding or fragmentEnding. The methods that report
+// the end of a stage run after every event of that stage. By the end of the last, they have set e.model.
 type procedure interface {
-	begin(m *Machine, e *ending)
-	// advance runs after every event. It reports true once it has set e.model.
-	advance(m *Machine, e *ending) bool
+	beginDrain(m *Machine, e *ending)
+	drained(m *Machine, e *ending) bool
+	beginAverage(m *Machine, e *ending)
+	averaged(m *Machine, e *ending) bool
 }
 
+// isAt reports whether the peer is in a stage of its ending.
+func (m *Machine) isAt(s stage) bool { return m.ending != nil && m.ending.stage == s }
+
+// endsTogether reports whether the peer has begun to end with the run.
+func (m *Machine) endsTogether() bool { return m.ending != nil && m.ending.together() }
+
 // agrees reports whether the peers end with one model. Under a robust rule, no peer takes another's.
-func (m *Machine) agrees() bool { return m.ending.together && m.config.Options.Robust == "" }
+func (m *Machine) agrees() bool { return m.endsTogether() && m.config.Options.Robust == "" }
 
-// endsTogether reports whether the peer has begun to end at the run's total.
-func (m *Machine) endsTogether() bool { return m.ending != nil && m.ending.together }
-
-// noteContributors records a mix, which outdates a stored record and may be part of the final average.
-func (m *Machine) noteContributors(used []consensus.Source) {
-	for _, s := range used {
-		m.forgetFinal()
-		if e := m.ending; m.endsTogether() {
-			e.busy(m.now)
-			if !slices.Contains(e.contributors, s.Peer) {
-				e.contributors = append(e.contributors, s.Peer)
-			}
-		}
+func (m *Machine) handleFinish() {
+	if m.ending == nil && m.job != nil && m.conclude() {
+		m.beginEnding(&ending{cause: reachedTotal})
+	} else {
+		m.beginEnding(&ending{cause: finishedAlone})
 	}
 }
 
+func (m *Machine) handleLeaving(ev consensus.Leaving) {
+	switch {
+	case m.Phase() == Finishing:
+		m.ending.hurried = true
+	case ev.KeepEstimate:
+		m.beginEnding(&ending{cause: metTarget})
+	default:
+		m.beginEnding(&ending{cause: left})
+	}
+}
+
+// beginEnding completes an ending that has its cause.
 func (m *Machine) beginEnding(e *ending) {
 	if m.ending != nil {
 		m.emit(consensus.Ignored{Reason: consensus.ReasonGone})
@@ -78,107 +116,109 @@ func (m *Machine) beginEnding(e *ending) {
 	if m.job != nil {
 		m.job.prefetch = nil
 	}
-	if e.average && m.sharesOpenLoop() {
-		e.open = true
-		e.average = false // it would mix this model into that of a neighbour which has yet to apply the last sums
-	}
-	if e.together || e.open {
+	if e.together() {
 		e.watchdog = m.newWatchdog()
 	}
 	if m.agrees() {
-		lacksTheEnd := m.job.hasNeighbours() && (m.job.Behind() || !m.job.Done()) || e.stoppedAt > 0
-		e.average = !lacksTheEnd && m.storedFinal() == nil && !m.offered()
-		if m.endsShared() {
-			e.average = false
-			e.shared = !m.job.diverged && !m.othersEndedFirst()
-			e.contributors = m.Sharing(nil).Peers
-		}
-		if m.meetings != nil {
-			m.reopenUnused()
-		}
+		e.contributors = m.sharedContributors()
+		m.reopenUnused()
 	}
-	e.begin(m, e)
+	e.becomeDraining(m)
 }
 
-func (m *Machine) handleLeaving(ev consensus.Leaving) {
-	if m.Phase() == Finishing {
-		m.ending.hurried = true
-		return
+// takesAverage reports whether the peer takes a final average. One that agrees with the others does not if it already
+// has their model, or will fetch it.
+func (m *Machine) takesAverage() bool {
+	switch e := m.ending; {
+	case !m.agrees():
+		return e.cause >= finishedAlone
+	case e.cause == decided || m.endsShared() || m.storedFinal() != nil || m.offered():
+		return false
 	}
-	m.beginEnding(&ending{keepEstimate: ev.KeepEstimate})
+	lacksTheEnd := m.job.hasNeighbours() && (m.job.Behind() || !m.job.Done())
+	return !lacksTheEnd
 }
 
-// continueEnding runs after every event.
-func (m *Machine) continueEnding() {
-	e := m.ending
-	if e.ended {
+func (e *ending) becomeDraining(m *Machine) {
+	e.stage = draining
+	e.afterDrain = agreeing
+	if m.takesAverage() {
+		e.afterDrain = averaging
+	}
+	e.procedure.beginDrain(m, e)
+}
+
+func (e *ending) becomeAveraging(m *Machine) {
+	e.stage = averaging
+	e.contributors = []consensus.Peer{m.config.Self}
+	e.procedure.beginAverage(m, e)
+}
+
+// becomeAgreeing passes on to ended if there is no agreement, or if the peer has only parts of a model.
+func (e *ending) becomeAgreeing(m *Machine) {
+	clear(m.neighbours.finals)
+	if !m.agrees() || m.Fetching() {
+		e.becomeEnded(m)
 		return
 	}
-	if e.together || e.open {
+	e.stage = agreeing
+	e.agreement = beginAgreement(m, e)
+}
+
+func (e *ending) becomeEnded(m *Machine) {
+	if e.stage == agreeing {
+		e.agreement.conclude(m)
+	} else if e.together() && !e.hurried {
+		m.job.Settle(m.job.Shortfall())
+	}
+	e.stage = ended
+	e.deadline = consensus.Never
+	m.emit(e.report)
+}
+
+// advance runs after every event, and passes all stages that are complete.
+func (e *ending) advance(m *Machine) {
+	if e.stage != ended && e.together() {
 		e.tick(m.now)
 		e.deadline = e.retryAt
 	}
-	if m.awaitsOpenLoops() {
-		return
-	}
-	if e.agreement == nil {
-		if !e.advance(m, e) {
-			return
-		}
-		clear(m.neighbours.finals)
-		if m.agrees() && !m.Fetching() {
-			e.agreement = beginAgreement(m, e)
+	if e.stage == draining && e.procedure.drained(m, e) {
+		if e.afterDrain == averaging {
+			e.becomeAveraging(m)
+		} else {
+			e.becomeAgreeing(m)
 		}
 	}
-	switch {
-	case e.agreement != nil:
-		if !e.agreement.advance(m, e) {
-			return
-		}
-		e.agreement.conclude(m)
-	case e.together && !e.hurried:
-		m.job.Settle(m.job.Shortfall())
+	if e.stage == averaging && e.procedure.averaged(m, e) {
+		e.becomeAgreeing(m)
 	}
-	e.ended = true
-	e.deadline = consensus.Never
-	m.emit(e.report)
+	if e.stage == agreeing && e.agreement.advance(m, e) {
+		e.becomeEnded(m)
+	}
 }
 
 // ownModel returns the best model that the peer has without a final average. Peers that end together need no moving
 // average, which would lack the last steps: their drifts cancel in the final average.
 func (m *Machine) ownModel() []float32 {
-	if m.ending.chosen != nil {
-		return m.ending.chosen
-	}
-	if m.ending.keepEstimate || m.ending.together {
+	switch e := m.ending; {
+	case e.chosen != nil:
+		return e.chosen
+	case e.cause == metTarget || e.together():
 		return m.recipe.Params()
 	}
 	return m.Model()
 }
 
-// expect records a message that must be delivered before the peer ends. e may be nil.
-func (e *ending) expect(s consensus.Send) {
-	if e == nil {
-		return
-	}
-	if estimate, ok := s.Message.(consensus.Estimate); ok && estimate.Last {
-		e.pending[s.To] = estimate.Seq
-	}
-}
-
-// settle records that a message needs no further wait. e may be nil.
-func (e *ending) settle(to consensus.Peer, seq uint64) {
-	if e != nil && e.pending[to] == seq {
-		delete(e.pending, to)
-	}
-}
-
-// fail records that a message will not arrive. Peers that end together send it again. e may be nil.
-func (e *ending) fail(to consensus.Peer, seq uint64) {
-	if e != nil && e.together && e.pending[to] == seq {
-		e.pending[to] = 0
-	} else {
-		e.settle(to, seq)
+// noteContributors records a mix, which outdates a stored record and may be part of the final average.
+func (m *Machine) noteContributors(used []consensus.Source) {
+	for _, s := range used {
+		m.forgetFinal()
+		if e := m.ending; m.endsTogether() {
+			e.busy(m.now)
+			if e.stage == averaging && !slices.Contains(e.contributors, s.Peer) {
+				e.contributors = append(e.contributors, s.Peer)
+			}
+		}
 	}
 }
 
@@ -194,47 +234,5 @@ func (m *Machine) handleRestart() {
 		m.job.NewTrainer()
 		m.job.prefetched = nil
 		m.halted = false
-	}
-}
-
-// fragmentEnding ends recipe trickle, whose own machine takes the final average.
-type fragmentEnding struct {
-	averages bool // there was a neighbour to exchange with
-}
-
-func (f *fragmentEnding) begin(m *Machine, e *ending) {
-	if !e.average {
-		return
-	}
-	if m.agrees() {
-		m.dropLaggards()
-	}
-	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts(), Agrees: m.agrees()})
-	neighbours := len(m.neighbours.progress)
-	if f.averages = m.recipe.Finishing() && neighbours > 0; f.averages {
-		m.emit(consensus.Averaging{Neighbours: neighbours})
-	}
-}
-
-func (f *fragmentEnding) advance(m *Machine, e *ending) bool {
-	if e.together && m.offered() && !m.recipe.Serves() { // that neighbour no longer exchanges
-		e.average = false
-	}
-	if !e.hurried && (e.average && m.recipe.Finishing() || e.together && m.accessing) {
-		return false
-	}
-	m.forward(consensus.Leaving{})
-	if e.model = m.recipe.Params(); !f.averages {
-		e.model = m.ownModel()
-	}
-	return true
-}
-
-// dropLaggards keeps the neighbours that lag out of the final exchanges. They fetch the result instead.
-func (m *Machine) dropLaggards() {
-	for peer, p := range m.job.Neighbours {
-		if m.neighbours.progress[peer].hasModel && m.job.Lags(p.Position, m.job.ModelPosition()) {
-			m.forward(consensus.Left{Peer: peer})
-		}
 	}
 }

@@ -12,47 +12,47 @@ import (
 // wholeEnding ends a recipe that sends whole models. The peer hands over what its recipe conserves, such as the mass
 // of push-sum. For a final average it then sends its model to its neighbours, and collects theirs.
 type wholeEnding struct {
-	stage  stage
 	shared bool // every neighbour shares the model, even if none of its results was used
+	sent   bool // the peer has sent its final estimate, because there was a neighbour to average with
 }
-
-// stage is what a wholeEnding waits for.
-type stage int
-
-const (
-	handover   stage = iota // the delivery of the recipe's last estimates; most recipes send none
-	delivery                // the delivery of this peer's final estimate
-	collection              // the final estimates of the neighbours
-)
 
 // finalWait is how long a peer waits for neighbours to finish once they have its final estimate.
 const finalWait = 2 * consensus.Second
 
-func (*wholeEnding) begin(m *Machine, e *ending) {
+func (*wholeEnding) beginDrain(m *Machine, e *ending) {
 	e.deadline = m.now.Add(health.ContactTimeout)
 	m.forward(consensus.Leaving{})
 }
 
-func (w *wholeEnding) advance(m *Machine, e *ending) bool {
-	if w.stage == handover {
-		if len(e.pending) > 0 && m.now < e.began.Add(health.ContactTimeout) {
-			return false
-		}
-		e.report.Unacknowledged, e.model = len(e.pending), m.ownModel()
-		partners := m.guard.Partners()
-		if w.shared {
-			partners = len(m.neighbours.progress)
-		}
-		if m.expireFinals(); !e.average || partners+len(m.neighbours.finals) == 0 {
-			return true
-		}
-		m.sendFinal(e)
-		w.stage = delivery
-		if !e.together {
-			e.deadline = m.now.Add(health.AbsenceTimeout)
-		}
+// drained waits for the delivery of the recipe's last estimates. Most recipes send none.
+func (*wholeEnding) drained(m *Machine, e *ending) bool {
+	if len(e.pending) > 0 && m.now < e.began.Add(health.ContactTimeout) {
+		return false
 	}
-	if w.waits(m, e) && !e.hurried {
+	e.report.Unacknowledged = len(e.pending)
+	e.model = m.ownModel()
+	return true
+}
+
+func (w *wholeEnding) beginAverage(m *Machine, e *ending) {
+	partners := m.guard.Partners()
+	if w.shared {
+		partners = len(m.neighbours.progress)
+	}
+	m.expireFinals()
+	if w.sent = partners+len(m.neighbours.finals) > 0; w.sent {
+		m.sendFinal(e)
+	}
+	if !e.together() {
+		e.deadline = m.now.Add(health.AbsenceTimeout)
+	}
+}
+
+func (w *wholeEnding) averaged(m *Machine, e *ending) bool {
+	if !w.sent {
+		return true
+	}
+	if m.awaitsFinals(e) && !e.hurried {
 		return false
 	}
 	finals := map[consensus.Peer][]float32{}
@@ -66,22 +66,23 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 	e.model, averaged.Finished = m.recipe.FinalAverage(e.model, finals)
 	if averaged.Finished > 0 {
 		m.forgetFinal()
-		e.contributors = slices.Collect(maps.Keys(finals))
+		e.contributors = slices.AppendSeq(e.contributors, maps.Keys(finals))
 	}
 	m.emit(averaged)
 	return true
 }
 
-// waits reports whether a delivery or a final estimate is outstanding.
-func (w *wholeEnding) waits(m *Machine, e *ending) bool {
-	if e.together {
+// awaitsFinals reports whether a delivery or a final estimate is outstanding.
+func (m *Machine) awaitsFinals(e *ending) bool {
+	if e.together() {
 		m.repeatFinal(e)
 		return len(m.averagesWith()) > 0 && !e.expired(m.now)
 	}
-	if w.stage == delivery && len(e.pending) == 0 {
-		w.stage, e.deadline = collection, min(e.deadline, m.now.Add(finalWait))
+	delivered := len(e.pending) == 0
+	if delivered {
+		e.deadline = min(e.deadline, m.now.Add(finalWait))
 	}
-	return m.now < e.deadline && (w.stage == delivery || m.expectsFinal())
+	return m.now < e.deadline && (!delivered || m.expectsFinal())
 }
 
 // repeatFinal sends the final estimate again where it has failed.
@@ -154,4 +155,30 @@ func (m *Machine) expectsFinal() bool {
 		}
 	}
 	return false
+}
+
+// expect records a message that must be delivered before the peer ends. e may be nil.
+func (e *ending) expect(s consensus.Send) {
+	if e == nil {
+		return
+	}
+	if estimate, ok := s.Message.(consensus.Estimate); ok && estimate.Last {
+		e.pending[s.To] = estimate.Seq
+	}
+}
+
+// settle records that a message needs no further wait. e may be nil.
+func (e *ending) settle(to consensus.Peer, seq uint64) {
+	if e != nil && e.pending[to] == seq {
+		delete(e.pending, to)
+	}
+}
+
+// fail records that a message will not arrive. Peers that end together send it again. e may be nil.
+func (e *ending) fail(to consensus.Peer, seq uint64) {
+	if e != nil && e.together() && e.pending[to] == seq {
+		e.pending[to] = 0
+	} else {
+		e.settle(to, seq)
+	}
 }

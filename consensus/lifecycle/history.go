@@ -20,7 +20,7 @@ func (m *Machine) Lineage() consensus.Lineage {
 		Placed: m.placed(),
 	})
 	r.Steps, r.Position = min(m.Steps(), protocol.MaxLead), m.ModelPosition()
-	r.Final = m.holdsFinal() && (m.ending.average || m.ending.together)
+	r.Final = m.holdsFinal() && m.ending.cause >= finishedAlone
 	return r
 }
 
@@ -29,7 +29,7 @@ func (m *Machine) Lineage() consensus.Lineage {
 func (m *Machine) opening(link consensus.Joined) consensus.Lineage {
 	r := m.Lineage()
 	r.Opening = true
-	r.Final = m.endsTogether() && m.agrees() && !link.NoClock
+	r.Final = m.agrees() && !link.NoClock
 	return r
 }
 

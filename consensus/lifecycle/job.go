@@ -134,7 +134,7 @@ func (m *Machine) observeEvent(ev consensus.Event) (handled bool) {
 	if p := cmp.Or(m.job.prefetch, m.job.prefetched); p != nil {
 		return p.handle(m, ev)
 	}
-	return m.Phase() == Finishing && m.ending.agreement != nil && m.ending.agreement.handle(m, ev)
+	return m.isAt(agreeing) && m.ending.agreement.handle(m, ev)
 }
 
 // ignore reports why a message was ignored, unless the reason is empty.
@@ -193,8 +193,8 @@ func (m *Machine) countBlock(done consensus.Trained) {
 // report sends this peer's Progress to its neighbours if it has changed.
 func (m *Machine) report() {
 	j := m.job
-	if e := m.ending; e != nil && e.together {
-		m.reportAgreement(e)
+	if m.endsTogether() {
+		m.reportAgreement(m.ending)
 	}
 	stage := m.stage()
 	awaits := 0
@@ -230,9 +230,7 @@ func (m *Machine) stage() protocol.Stage {
 	switch {
 	case m.ending != nil && m.ending.agreement != nil && m.job.Done():
 		return protocol.StageAgreeing
-	case m.job.Done() && !m.Fetching() && (m.ending == nil || m.ending.together):
-		return protocol.StageAveraging
-	case m.ending != nil && m.ending.open:
+	case m.job.Done() && !m.Fetching() && (m.ending == nil || m.ending.together()):
 		return protocol.StageAveraging
 	case m.start.over:
 		return protocol.StageTraining

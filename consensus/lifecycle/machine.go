@@ -204,7 +204,7 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 		m.continueStart()
 		m.expireFinals()
 	} else {
-		m.continueEnding()
+		m.ending.advance(m)
 	}
 	if limit := m.LimitReached(now); limit != "" && !m.halted {
 		m.halted = true
@@ -276,7 +276,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.ending.fail(e.To, e.Seq)
 		m.forward(ev)
 	case consensus.Finish:
-		m.beginEnding(&ending{average: true, together: m.ending == nil && m.job != nil && m.conclude()})
+		m.handleFinish()
 	case protocol.EndLoop:
 		m.handleEndLoop(e)
 	case consensus.Leaving:

@@ -72,8 +72,13 @@ func (n *neighbours) training(used []consensus.Source) []consensus.Source {
 
 // Finished reports whether a linked neighbour has sent its final estimate or has begun its final average.
 func (m *Machine) Finished(peer consensus.Peer) bool {
-	if m.job != nil && m.job.Linked(peer) && (m.job.partners[peer].stopped() || m.hasTakenLastStep(peer)) {
-		return true
+	if m.job != nil && m.job.Linked(peer) {
+		p := m.job.partners[peer]
+		// An agent of 0.5.0 whose loop has no total may close its links before it has reported its end.
+		tookLastStep := m.endsTogether() && m.nearsTotal(p) && p.report.Position == float64(m.job.Total())
+		if p.stopped() || tookLastStep {
+			return true
+		}
 	}
 	p, training := m.neighbours.progress[peer]
 	return (!training || p.finishing) && (m.meetings == nil || m.meetings.with[peer].open())

@@ -34,8 +34,8 @@ func (m *Machine) placed() bool { return m.job != nil && m.job.placed }
 
 // place passes the recipe's position to the clock, while the recipe has the whole model.
 func (m *Machine) place() {
-	agreeing := m.ending != nil && m.ending.agreement != nil
-	if m.placed() && !m.Fetching() && !agreeing {
+	hasAgreement := m.ending != nil && m.ending.agreement != nil
+	if m.placed() && !m.Fetching() && !hasAgreement {
 		m.job.Place(m.recipe.Position())
 	}
 }

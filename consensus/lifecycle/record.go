@@ -81,7 +81,7 @@ func (m *Machine) hearAgreement(from consensus.Peer, message protocol.Agreement)
 	}
 	p := m.job.partners[from]
 	p.agreement = message
-	if e := m.ending; e != nil && !e.ended {
+	if e := m.ending; m.Phase() == Finishing {
 		e.hear(m.now, message.Activity)
 		if e.agreement != nil {
 			e.agreement.hear(p)
@@ -100,7 +100,7 @@ func (m *Machine) reportAgreement(e *ending) {
 		message.Final, c = e.agreement.held, &e.agreement.census
 	}
 	nextCensus := e.toldAt.Add(reportInterval * consensus.Duration(len(c.standings)/peersPerReport))
-	censusDue := c.changed && (m.now >= nextCensus || e.ended)
+	censusDue := c.changed && (m.now >= nextCensus || e.stage == ended)
 	activityDue := e.retrying && message.Activity != e.told.Activity
 	if !censusDue && !activityDue && message.Final == e.told.Final && len(m.job.untold) == 0 {
 		if c.changed {

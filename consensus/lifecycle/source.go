@@ -62,6 +62,9 @@ func (m *Machine) reopen() {
 
 // reopenUnused does so on the links that are not in use, once a peer has stopped at the total.
 func (m *Machine) reopenUnused() {
+	if m.meetings == nil {
+		return
+	}
 	for _, peer := range m.meetings.peers() {
 		if t := m.meetings.with[peer]; !t.open() && t.verdict != protocol.Unrelated {
 			m.reopenLink(t)

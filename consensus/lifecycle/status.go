@@ -28,7 +28,7 @@ func (p Phase) String() string {
 // Phase returns the current phase.
 func (m *Machine) Phase() Phase {
 	switch {
-	case m.ending != nil && m.ending.ended:
+	case m.isAt(ended):
 		return Ended
 	case m.ending != nil:
 		return Finishing
@@ -54,7 +54,7 @@ func (m *Machine) ModelLost() bool { return m.lost }
 // NeedsLinks reports whether the peer is waiting for the last estimates on its current links. Meanwhile the
 // driver must not replace those links because of a new graph.
 func (m *Machine) NeedsLinks() bool {
-	return m.Phase() == Finishing && m.ending.agreement == nil && (!m.fragmented || m.ending.together)
+	return (m.isAt(draining) || m.isAt(averaging)) && (!m.fragmented || m.ending.together())
 }
 
 // Status describes a peer's relation to its neighbours.
@@ -139,7 +139,7 @@ func (m *Machine) savesGuard() bool {
 // recipeState returns the state of the recipe's machine, with the final model if there is one.
 func (m *Machine) recipeState() consensus.State {
 	s := m.recipe.State()
-	if m.Phase() == Ended && m.ending.together && m.placed() {
+	if m.Phase() == Ended && m.ending.together() && m.placed() {
 		s.Position, s.Positions = m.job.ModelPosition(), nil
 	}
 	if m.Phase() == Ended && !slices.Equal(m.ending.model, m.recipe.Params()) {
