@@ -85,7 +85,7 @@ func downloaded(e *External, w *Worker, file []byte) *Download {
 
 func take(e *External, w *Worker, file []byte) {
 	e.TakeBuffers(w, downloaded(e, w, file))
-	e.awaitBuffers(w, noBlock)
+	e.custody.driver().awaitBuffers(w, noBlock)
 }
 
 func valuesOf(t *testing.T, file *checkpoint.Staged) (values []string) {
@@ -107,21 +107,21 @@ func TestADonorReplacesOnlyTheCopiedTensors(t *testing.T) {
 	e, w := withBuffers(t, &strings.Builder{})
 	givenUp := e.State()
 	take(e, w, ones(t, "averaged", "copied", "kept", "unknown"))
-	if params, err := e.trainer.Params(); err != nil || params[0] != 0 {
+	if params, err := e.custody.driver().trainer.Params(); err != nil || params[0] != 0 {
 		t.Errorf("the parameters are %v, %v", params, err)
 	}
 	before, err := givenUp()
 	if err != nil {
 		t.Fatal(err)
 	}
-	offered, err := e.stageOffer()
+	offered, err := e.custody.driver().stageOffer()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for file, want := range map[*checkpoint.Staged][]string{
-		before.Tensors:  {"copied[0]", "kept[0]"},
-		e.saved.Tensors: {"copied[1]", "kept[0]"},
-		offered:         {"copied[1]"},
+		before.Tensors:                   {"copied[0]", "kept[0]"},
+		e.custody.driver().saved.Tensors: {"copied[1]", "kept[0]"},
+		offered:                          {"copied[1]"},
 	} {
 		if got := valuesOf(t, file); !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
@@ -134,8 +134,8 @@ func TestDamagedBuffersAreReported(t *testing.T) {
 	e, w := withBuffers(t, &said)
 	file := ones(t, "copied")
 	take(e, w, file[:len(file)-1])
-	if !strings.Contains(said.String(), "donor sent an invalid file") || e.trainer == nil {
-		t.Errorf("attached: %t, after %q", e.trainer != nil, &said)
+	if !strings.Contains(said.String(), "donor sent an invalid file") || e.custody.driver().trainer == nil {
+		t.Errorf("attached: %t, after %q", e.custody.driver().trainer != nil, &said)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestFinalBuffersArePassedOnAndSavedAfterTheWorkerHasStopped(t *testing.T) {
 		t.Errorf("the peer offers %q, %v", offered, err)
 	}
 	e.SettleBuffers(t.Context())
-	if got := valuesOf(t, e.saved.Tensors); !slices.Equal(got, []string{"copied[1]", "kept[0]"}) {
+	if got := valuesOf(t, e.custody.driver().saved.Tensors); !slices.Equal(got, []string{"copied[1]", "kept[0]"}) {
 		t.Errorf("the peer has saved %v", got)
 	}
 }
@@ -187,12 +187,12 @@ func TestFinalBuffersArePassedOnAndSavedAfterTheWorkerHasStopped(t *testing.T) {
 func TestTheBuffersOfAFailedTrainerDoNotBecomeFinal(t *testing.T) {
 	e, w := withBuffers(t, &strings.Builder{})
 	take(e, w, ones(t, "copied"))
-	e.detach(io.ErrUnexpectedEOF)
-	if _, err := e.stageOffer(); err != nil {
+	e.custody.driver().detach(io.ErrUnexpectedEOF)
+	if _, err := e.custody.driver().stageOffer(); err != nil {
 		t.Errorf("a joining peer gets %v", err)
 	}
 	e.BeginEnding(w)
-	if _, err := e.stageOffer(); err == nil {
+	if _, err := e.custody.driver().stageOffer(); err == nil {
 		t.Error("the peer offers its saved buffers at the end")
 	}
 }

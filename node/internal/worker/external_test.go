@@ -36,9 +36,9 @@ func TestAHungScriptIsDisconnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.turnGrace = 50 * time.Millisecond
-	e.finish()
-	if _, err := e.State()(); err != nil || e.attached.Load() != nil {
-		t.Errorf("got %v, attached %t; want the earlier state and no trainer", err, e.attached.Load() != nil)
+	e.lend().finish()
+	if _, err := e.State()(); err != nil || e.status.attached.Load() != nil {
+		t.Errorf("got %v, attached %t; want the earlier state and no trainer", err, e.status.attached.Load() != nil)
 	}
 	close(unblock)
 	if err := <-gone; err == nil {

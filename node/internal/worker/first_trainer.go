@@ -10,45 +10,43 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
-// AwaitModel waits for the first trainer and returns its model, which later trainers must match.
-func (e *External) AwaitModel() (*model.Model, error) {
-	if e.script != nil {
-		e.script.SetResumed(false)
+func (d *driver) awaitModel() (*model.Model, error) {
+	if d.script != nil {
+		d.script.SetResumed(false)
 	}
-	t, err := e.awaitFirst()
+	t, err := d.awaitFirst()
 	if err != nil {
 		return nil, err
 	}
-	e.attach(t)
-	e.setModel(&model.Model{Layout: t.Model(), Identity: t.Identity(), Source: "the script's model"})
-	return e.model, e.describe()
+	d.attach(t)
+	d.setModel(&model.Model{Layout: t.Model(), Identity: t.Identity(), Source: "the script's model"})
+	return d.model, d.describe()
 }
 
-// AwaitTrainer waits for the first trainer, after ExpectModel. The first block gives it the state of the checkpoint.
-func (e *External) AwaitTrainer() (err error) {
-	if e.early, err = e.awaitFirst(); err == nil {
-		e.noteBuffers(e.early)
-		e.model.Samples = e.early.Identity().Samples
-		e.samples.Store(e.model.Samples)
+func (d *driver) awaitEarly() (err error) {
+	if d.early, err = d.awaitFirst(); err == nil {
+		d.declared.noteBuffers(d.early)
+		d.model.Samples = d.early.Identity().Samples
+		d.declared.samples.Store(d.model.Samples)
 	}
 	return err
 }
 
-func (e *External) awaitFirst() (*remote.Trainer, error) {
-	if e.script != nil {
-		e.say("trainer    started %s; this peer joins the run once the script has built its model", e.script)
+func (d *driver) awaitFirst() (*remote.Trainer, error) {
+	if d.script != nil {
+		d.say("trainer    started %s; this peer joins the run once the script has built its model", d.script)
 	}
 	select {
-	case t := <-e.listener.Trainers():
+	case t := <-d.listener.Trainers():
 		return t, nil
-	case exit := <-e.script.Exited():
+	case exit := <-d.script.Exited():
 		if exit.Err == nil {
 			exit.Err = fmt.Errorf("%w: %s %w: call starling.wrap in it (docs/PYTORCH.md), or attach "+
 				"as docs/reference/TRAINER.md says; run a command that only evaluates without Starling",
-				script.ErrFailed, e.script, sequence.ErrUnattached)
+				script.ErrFailed, d.script, sequence.ErrUnattached)
 		}
 		return nil, exit.Err
-	case <-e.cancel:
+	case <-d.cancel:
 		return nil, context.Canceled
 	}
 }

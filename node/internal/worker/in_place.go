@@ -22,7 +22,7 @@ import (
 // inPlace is the mode in which the trainer's parameters are the only copy in memory. Blocks carry no vectors, and the
 // saved state includes the model.
 type inPlace struct {
-	*External
+	*driver
 	store *fragment.Store
 	stale bool // the peer's parameters have changed since they were saved
 	lost  bool // the trainer has received stale parameters, and the event loop does not know yet
@@ -55,26 +55,22 @@ type Outcome struct {
 	Exit     *script.Exit // set if the training script has exited for good
 }
 
-func newInPlace(e *External) *inPlace {
-	m := e.model
+func newInPlace(d *driver) *inPlace {
+	m := d.model
 	return &inPlace{
-		External: e, store: e.newStore(), swaps: newSwapWatch(m.Params), large: isLarge(m.Params),
-		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: e.spool}),
+		driver: d, store: d.newStore(), swaps: newSwapWatch(m.Params), large: isLarge(m.Params),
+		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: d.spool}),
 	}
 }
 
 func isLarge(params int) bool { return fragment.NewLayout(params).Large() }
 
 // newStore returns a store that uses all cores, which are free because the trainer waits for the end of a turn.
-func (e *External) newStore() *fragment.Store {
-	store := fragment.NewStore(e.model.Params)
-	store.Split, store.Each, store.Alloc = cores.Split, cores.Each, e.alloc
+func (d *driver) newStore() *fragment.Store {
+	store := fragment.NewStore(d.model.Params)
+	store.Split, store.Each, store.Alloc = cores.Split, cores.Each, d.alloc
 	return store
 }
-
-// SetAlloc sets the source of the buffers for asks and answers. The model must be trained in place, and Worker.Run must
-// not have been called.
-func (e *External) SetAlloc(alloc func(n int) []byte) { e.alloc, e.inPlace.store.Alloc = alloc, alloc }
 
 func (p *inPlace) begin() ([]float32, error) {
 	p.store, p.stale = p.newStore(), true
@@ -107,7 +103,7 @@ func (p *inPlace) unusable() (string, error) {
 
 // check keeps diverged parameters out of the saved state.
 func (p *inPlace) check() error {
-	if p.diverged.Load() {
+	if p.signals.diverged.Load() {
 		return ErrUnusable
 	}
 	name, err := p.unusable()
@@ -139,7 +135,7 @@ func (p *inPlace) load() error {
 	if err := p.loadState(); err != nil {
 		return err
 	}
-	p.diverged.Store(false)
+	p.signals.diverged.Store(false)
 	p.retention.Reset()
 	p.device.sampled = nil
 	p.store, p.stale = p.newStore(), p.saved.Tensors == nil
@@ -177,7 +173,7 @@ func (p *inPlace) leave(cause error) {
 		return
 	}
 	p.stale = false
-	if p.saveByeState(cause); p.saved.Step < p.place.Load().Step && p.saved.Data.Size() > 0 {
+	if p.saveByeState(cause); p.saved.Step < p.position.place().Step && p.saved.Data.Size() > 0 {
 		p.say("trainer    its last parameters are kept, with the optimizer state of step %d", p.saved.Step)
 	}
 }
@@ -190,7 +186,7 @@ func (p *inPlace) prepare(w *Worker, block uint64) (o Outcome, ok bool) {
 			if o.Exit = p.awaitTrainer(w, block); o.Exit != nil || p.trainer == nil && w.interrupted(block) {
 				return o, false
 			}
-		case p.diverged.Load():
+		case p.signals.diverged.Load():
 			if err := p.load(); err != nil {
 				p.detach(err)
 			}
@@ -241,7 +237,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 			}
 		}
 	}
-	r.Saved = p.SavedPosition()
+	r.Saved = p.status.savedAt.Load()
 	r.Untimed = p.overhead.rises(time.Since(began), r.Busy) || !p.warmedUp
 	p.warmedUp = p.warmedUp || r.Steps > 0
 	if p.trainer != nil && r.Steps > 0 && !r.Last {
@@ -272,11 +268,6 @@ func (p *inPlace) gather(sample []vec.Range) []float32 {
 	}
 	values, _ := p.trainer.Gather(nil, sample)
 	return values
-}
-
-// Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.
-func (e *External) Access(w *Worker, a consensus.Access) {
-	w.do(func() Outcome { return e.inPlace.access(w, a) })
 }
 
 func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {

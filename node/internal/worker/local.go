@@ -119,4 +119,6 @@ func (l *Local) Restore(s State) error {
 // Reset implements Backend. It restores the trainer's initial state.
 func (l *Local) Reset() error { return l.Restore(State{Data: checkpoint.InMemory(l.initial)}) }
 
+func (l *Local) lend() runner { return l }
+
 func (*Local) finish() {}

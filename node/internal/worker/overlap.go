@@ -9,24 +9,8 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// Overlap runs the tasks of an Access with Overlaps while the trainer computes. It abandons those of an earlier call
-// that have not begun. The model must be trained in place.
-func (e *External) Overlap(w *Worker, a consensus.Access) <-chan consensus.Accessed {
-	result := make(chan consensus.Accessed, 1)
-	select {
-	case <-w.overlaps:
-	default:
-	}
-	if w.halted.Load() {
-		result <- busy(a)
-	} else {
-		w.overlaps <- func() { result <- e.inPlace.overlap(a) }
-	}
-	return result
-}
-
 func (p *inPlace) overlap(a consensus.Access) consensus.Accessed {
-	if p.trainer == nil || !p.trainer.Readable() || !p.swaps.watching() || p.lost || p.diverged.Load() {
+	if p.trainer == nil || !p.trainer.Readable() || !p.swaps.watching() || p.lost || p.signals.diverged.Load() {
 		return busy(a)
 	}
 	p.swaps.observe(p.trainer)

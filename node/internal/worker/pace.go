@@ -13,13 +13,10 @@ type pacer struct {
 	due   time.Time // end of the last step
 }
 
-// SetPace makes every step last at least the time that clock draws. It must be called before Worker.Run.
-func (e *External) SetPace(clock *pace.Clock) { e.pacer.clock = clock }
-
 // stretch waits for the end of steps that began at the given time. The steps of a block follow absolute deadlines, as
 // those of Local do. A script's first block is never late, because scripts load data and compile in it.
-func (e *External) stretch(w *Worker, r *Result, began time.Time, steps int, data *remote.Data) {
-	p := &e.pacer
+func (d *driver) stretch(w *Worker, r *Result, began time.Time, steps int, data *remote.Data) {
+	p := &d.pacer
 	if p.clock == nil {
 		return
 	}
@@ -34,7 +31,7 @@ func (e *External) stretch(w *Worker, r *Result, began time.Time, steps int, dat
 		r.Scheduled += step
 		p.due = p.due.Add(step)
 	}
-	if w.sleep(p.due, r.Block); e.warmedUp {
+	if w.sleep(p.due, r.Block); d.warmedUp {
 		r.Late = max(0, time.Since(p.due))
 	}
 }

@@ -7,10 +7,11 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// reserve holds the files that are prepared for the next saved state, which shorten the pause for it.
+// reserve holds the files that are prepared for the next saved state, which shorten the pause for it. The event
+// loop prepares them, and the driver uses them.
 type reserve struct {
 	work   sync.WaitGroup
-	cancel context.CancelFunc // of the last Reserve; nil if there was none
+	cancel context.CancelFunc // of the last prepare, or nil; only the event loop uses it
 
 	mu             sync.Mutex
 	state, tensors *checkpoint.Reserved
@@ -20,10 +21,9 @@ type reserve struct {
 // spareBytes allows for headers, and for a state that grows a little.
 const spareBytes = 1 << 20
 
-// Reserve prepares the files for the next call of State while training continues, in the sizes of the last. The channel
-// is closed when it has finished. At most one call may be outstanding.
-func (e *External) Reserve() <-chan struct{} {
-	r, done := &e.reserve, make(chan struct{})
+// prepare implements External.Reserve.
+func (r *reserve) prepare(spool checkpoint.Spool) <-chan struct{} {
+	done := make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	r.cancel = cancel
 	r.work.Go(func() {
@@ -35,7 +35,7 @@ func (e *External) Reserve() <-chan struct{} {
 		var files [2]*checkpoint.Reserved
 		for i, size := range sizes {
 			if size > spareBytes {
-				files[i] = e.spool.Reserve(ctx, size+spareBytes)
+				files[i] = spool.Reserve(ctx, size+spareBytes)
 			}
 		}
 		state, tensors := r.swap(files[0], files[1])

@@ -9,10 +9,9 @@ import (
 
 // A run can finish between a checkpoint's request and the block that would answer it.
 func TestDismissAnswersTheRequestOfACancelledBlock(t *testing.T) {
-	e := &External{
-		listener: &remote.Listener{}, stateRequests: make(chan chan stateReply, maxStateRequests), done: make(chan struct{}),
-	}
-	e.mode = &wholeModel{External: e}
+	e := newExternal(&setup{listener: &remote.Listener{}})
+	d := e.custody.driver()
+	d.mode = &wholeModel{driver: d}
 	w := New(e)
 	periodic := e.State()
 	w.Submit(consensus.Train{Block: 1, Steps: 1})
@@ -25,5 +24,21 @@ func TestDismissAnswersTheRequestOfACancelledBlock(t *testing.T) {
 		if _, err := wait(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestTheEventLoopHasTheDriverOnlyWhileTheWorkerDoesNot(t *testing.T) {
+	e := newExternal(&setup{})
+	lent := e.lend()
+	func() {
+		defer func() {
+			if recover() == nil {
+				t.Error("the event loop has got the driver of a running worker")
+			}
+		}()
+		e.SetPace(nil)
+	}()
+	if lent.finish(); e.custody.driver() != lent {
+		t.Error("the driver has not returned")
 	}
 }

@@ -18,12 +18,12 @@ type Worker struct {
 
 	jobs     chan consensus.Train
 	results  chan Result
-	tasks    chan func() Outcome // work between two blocks
+	tasks    chan task
 	outcomes chan Outcome
 	overlaps chan func()   // work during a block
 	done     chan struct{} // closed when Run returns
 	wake     chan struct{} // signals a change of cancelled or halted
-	nudged   chan struct{} // asks for a call of External.idle
+	nudged   chan struct{} // asks for a call of driver.idle
 
 	cancelled atomic.Uint64 // blocks up to this one are abandoned
 	cut       atomic.Uint64 // blocks up to this one end after the current step
@@ -39,6 +39,12 @@ type Backend interface {
 	// Reset discards the optimizer state of a diverged block, which would make the next one diverge too.
 	Reset() error
 
+	// lend passes the runner to the worker goroutine.
+	lend() runner
+}
+
+// runner is the part of a Backend that the worker goroutine uses.
+type runner interface {
 	runBlock(w *Worker, job consensus.Train) Result
 	finish() // called after the last block
 }
@@ -97,7 +103,7 @@ func (r Result) Took() time.Duration { return max(r.Busy, r.Scheduled+r.Late) }
 func New(b Backend) *Worker {
 	return &Worker{
 		Backend: b, jobs: make(chan consensus.Train, 1), results: make(chan Result, 1), wake: make(chan struct{}, 1),
-		tasks: make(chan func() Outcome, 1), outcomes: make(chan Outcome, 1), done: make(chan struct{}),
+		tasks: make(chan task, 1), outcomes: make(chan Outcome, 1), done: make(chan struct{}),
 		nudged: make(chan struct{}, 1), overlaps: make(chan func(), 1),
 	}
 }
@@ -106,7 +112,9 @@ func New(b Backend) *Worker {
 func (w *Worker) Run() {
 	defer close(w.results)
 	defer close(w.done)
-	defer w.finish()
+	runner := w.lend()
+	defer runner.finish()
+	d, _ := runner.(*driver) // only an External sends tasks and nudges
 	for {
 		overlaps := w.overlaps
 		if len(w.jobs) > 0 { // its block comes first
@@ -116,40 +124,31 @@ func (w *Worker) Run() {
 		case work := <-overlaps:
 			work()
 		case task := <-w.tasks:
-			w.outcomes <- task()
+			w.outcomes <- task(d)
 		case <-w.nudged:
-			if e, ok := w.Backend.(*External); ok {
-				e.idle()
-			}
+			d.idle()
 		case job, ok := <-w.jobs:
 			if !ok {
 				if len(w.overlaps) > 0 {
 					(<-w.overlaps)()
 				}
 				if len(w.tasks) > 0 {
-					w.outcomes <- (<-w.tasks)()
+					w.outcomes <- (<-w.tasks)(d)
 				}
 				return
 			}
-			if r := w.runBlock(w, job); !w.Cancelled(job.Block) {
+			if r := runner.runBlock(w, job); !w.Cancelled(job.Block) {
 				w.results <- r
 			}
 		}
 	}
 }
 
+// task is work between two blocks.
+type task func(*driver) Outcome
+
 // noBlock is the block number of a task. Only Halt interrupts it.
 const noBlock = math.MaxUint64
-
-// do queues a task. At most one may be outstanding. After Halt, it runs the task itself.
-func (w *Worker) do(task func() Outcome) {
-	if !w.halted.Load() {
-		w.tasks <- task
-		return
-	}
-	<-w.done
-	w.outcomes <- task()
-}
 
 // Outcomes delivers the results of External.Access and External.Dismiss.
 func (w *Worker) Outcomes() <-chan Outcome { return w.outcomes }

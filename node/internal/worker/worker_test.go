@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/pace"
 )
@@ -156,7 +157,7 @@ func TestPacedBlockDuration(t *testing.T) {
 	}
 	w := newWorker(t, &countingTrainer{}, clock)
 	began := time.Now()
-	r := w.runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 4})
+	r := w.lend().runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 4})
 	if r.Scheduled != 4*time.Millisecond || r.Took() != r.Scheduled+r.Late || time.Since(began) < r.Took() {
 		t.Errorf("asked %s, late %s, took %s", r.Scheduled, r.Late, r.Took())
 	}
@@ -180,7 +181,7 @@ func TestOverrunIsCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWorker(t, &slowTrainer{step: 3 * time.Millisecond}, clock)
-	r := w.runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 8})
+	r := w.lend().runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 8})
 	if r.Scheduled != 16*time.Millisecond || r.Late < 8*time.Millisecond {
 		t.Errorf("asked %s, late %s", r.Scheduled, r.Late)
 	}
@@ -189,7 +190,7 @@ func TestOverrunIsCounted(t *testing.T) {
 func TestStepErrorEndsBlock(t *testing.T) {
 	t.Parallel()
 	w := newWorker(t, &countingTrainer{fail: errors.New("gone")}, nil)
-	r := w.runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 3})
+	r := w.lend().runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 3})
 	if r.Err == nil || r.Err.Error() != "local step: gone" {
 		t.Errorf("error %v", r.Err)
 	}
@@ -209,8 +210,8 @@ func TestShutdownWaitsForLongStepsInPlace(t *testing.T) {
 	for step, want := range map[time.Duration]time.Duration{
 		0: 10 * time.Second, 13 * time.Second: 26 * time.Second, time.Hour: 5 * time.Minute,
 	} {
-		e := External{inPlace: &inPlace{}}
-		if e.longestStep.Store(int64(step)); e.stepGrace() != want {
+		e := External{shared: newShared(), model: &model.Model{InPlace: true}}
+		if e.status.noteStep(step); e.stepGrace() != want {
 			t.Errorf("after a step of %s it waits for %s, want %s", step, e.stepGrace(), want)
 		}
 	}
