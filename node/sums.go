@@ -43,6 +43,7 @@ func (n *Node) openSums() {
 	}
 	n.hub = sums.New(config, dial, n.options.Log)
 	n.hub.Memory = string(n.config.Worker.Memory)
+	n.hub.Warn = func(text string) { notice.Warning.Sayf(n.options.Say, "batches", "%s", text) }
 	n.withoutSums = map[consensus.Peer]bool{}
 }
 

@@ -1,20 +1,32 @@
 package summing
 
+// This file takes the state of another peer's trainer, because no log leads from this peer's own to that. The donor's
+// side is in give.go.
+
 import (
-	"slices"
+	"fmt"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// copying is the state of a peer that takes the state of another's trainer, because no log leads from its own to that.
+// copying is the receiver's side. The trainer gets a state only when all of it has arrived with the right checksum.
 type copying struct {
-	serial   uint64 // of the last Request
-	received []byte // in answer to it
-	state    []byte // a complete one, until the trainer has it
+	serial  uint64 // of the last Request
+	partial partial
+	state   [][]byte // a complete one, until the trainer has it
 
 	// A peer that cannot keep up would copy all the time, so it waits longer after each copy that was of no use.
 	unused    int
 	notBefore uint64
+}
+
+// partial is the beginning of a state. It outlasts its link by maxIdle.
+type partial struct {
+	donor ID
+	Prefix
+	pieces    [][]byte
+	checksum  uint32 // of those
+	arrivedAt protocol.Time
 }
 
 // maxBackoffs bounds how often a wait doubles.
@@ -27,8 +39,20 @@ const hungAfter = 600 * protocol.Second
 // an optimizer's moments and moving averages in float64.
 func MaxState(size int) int64 { return 64<<20 + 64*int64(size) }
 
+// awaitsPiece reports whether a transfer is under way, even if its link is down for a moment.
+func (m *Machine) awaitsPiece() bool {
+	p := &m.copy.partial
+	return p.Bytes > 0 && !m.passed(p.arrivedAt.Add(maxIdle))
+}
+
 // requestCopy reports whether another peer has a better state, and asks for it.
 func (m *Machine) requestCopy() bool {
+	if m.awaitsPiece() {
+		if donor := m.peer(m.copy.partial.donor); donor != nil && m.self.Want.Donor != donor.id {
+			m.request(donor)
+		}
+		return true
+	}
 	head := m.self.Head
 	canGive := func(l *link) bool {
 		isPresent := l != nil && l.Phase != Absent && !l.silent
@@ -36,8 +60,7 @@ func (m *Machine) requestCopy() bool {
 	}
 	keepsUp := func(l *link) bool { return !l.Full && l.Want == Request{} }
 	current := m.peer(m.self.Want.Donor)
-	isSending := current != nil && !current.silent && len(m.copy.received) > 0
-	if isSending || canGive(current) && keepsUp(current) {
+	if canGive(current) && keepsUp(current) {
 		return true
 	}
 	var donor *link
@@ -46,16 +69,23 @@ func (m *Machine) requestCopy() bool {
 			donor = l
 		}
 	}
-	if donor != current || donor == nil {
+	if donor == nil {
 		m.cancelCopy()
-	}
-	if donor != current && donor != nil {
-		m.copy.serial++
-		// A trainer cannot repeat a step, and ends the current one when it loads the state.
-		step := max(head.Step+1, m.trainer.clock, m.copy.notBefore)
-		m.self.Want = Request{Donor: donor.id, Step: step, Serial: m.copy.serial}
+	} else if donor != current {
+		m.request(donor)
 	}
 	return donor != nil
+}
+
+func (m *Machine) request(donor *link) {
+	c := &m.copy
+	if c.partial.donor != donor.id || donor.Version == 0 {
+		c.partial = partial{}
+	}
+	c.serial++
+	// A trainer cannot repeat a step, and ends the current one when it loads the state.
+	step := max(m.self.Head.Step+1, m.trainer.clock, c.notBefore)
+	m.self.Want = Request{Donor: donor.id, Step: step, Serial: c.serial, Has: c.partial.Prefix}
 }
 
 // disownState gives the trainer's state a head that no other peer has, and that its former equals beat.
@@ -67,47 +97,66 @@ func (m *Machine) disownState() {
 
 func (m *Machine) cancelCopy() {
 	m.self.Want = Request{}
-	m.copy.received = nil
-}
-
-// awaitsCopy reports whether a peer has asked for the state that this peer's trainer has now.
-func (m *Machine) awaitsCopy(l *link) bool {
-	isBusy := len(l.queue) > maxBacklog*m.chunks().count
-	return l.Want.Donor == m.self.id && l.Want.Serial != l.served && l.Want.Step <= m.self.At.Step && !isBusy
-}
-
-func (m *Machine) handleGive(g Give) {
-	if m.self.Phase != Between || m.self.At.Chain == 0 {
-		return
-	}
-	for _, l := range filter(m.group, m.awaitsCopy) {
-		l.served = l.Want.Serial
-		left := len(g.State)
-		for data := range slices.Chunk(g.State, 4*m.chunks().size) {
-			left -= len(data)
-			l.queue = append(l.queue, Copy{Serial: l.served, Head: m.self.At, Last: left == 0, Data: data})
-		}
-	}
+	m.copy.partial = partial{}
 }
 
 func (m *Machine) receiveCopy(l *link, c Copy) {
-	want := m.self.Want
+	want, p := m.self.Want, &m.copy.partial
 	if l.id != want.Donor || c.Serial != want.Serial {
 		return
 	}
-	size := int64(len(m.copy.received) + len(c.Data))
-	if len(c.Data) == 0 || c.Head.Step < want.Step || size > MaxState(m.self.Offer.Size) {
-		m.disconnect(l)
+	if l.Version == 0 { // it sends one state, from the beginning
+		c.Offset = p.Bytes
+	}
+	if c.Offset == 0 {
+		*p = partial{donor: l.id, Prefix: Prefix{Head: c.Head, Checksum: c.Checksum}}
+	}
+	if fault := m.faultOf(c); fault != "" {
+		m.rejectCopy(l, fault)
 		return
 	}
-	m.copy.received = append(m.copy.received, c.Data...)
-	if !c.Last {
-		return
+	p.pieces = append(p.pieces, c.Data)
+	p.Bytes += int64(len(c.Data))
+	p.checksum = extendChecksum(p.checksum, c.Data)
+	p.arrivedAt = m.now
+	switch {
+	case !c.Last:
+	case l.Version > 0 && p.checksum != c.Checksum:
+		m.rejectCopy(l, "its checksum is wrong")
+	default:
+		state := p.pieces
+		m.restartLog(c.Head)
+		m.copy.state = state
+		m.deferCopy(c.Head.Step)
+		m.countAbsence(true, maxRecords)
 	}
-	state := m.copy.received
-	m.restartLog(c.Head)
-	m.copy.state = state
+}
+
+// faultOf returns why a piece cannot continue the partial state, or "".
+func (m *Machine) faultOf(c Copy) string {
+	limit := MaxState(m.self.Offer.Size)
+	switch {
+	case m.copy.partial.Prefix != Prefix{Head: c.Head, Checksum: c.Checksum, Bytes: c.Offset}:
+		return "a piece is missing"
+	case len(c.Data) == 0 || len(c.Data) < minPiece && !c.Last:
+		return "a piece is too short"
+	case c.Head.Step < m.self.Want.Step:
+		return "it is older than this peer has asked for"
+	case c.Offset+int64(len(c.Data)) > limit:
+		return fmt.Sprintf("it has more than the %d bytes that this model allows", limit)
+	}
+	return ""
+}
+
+func (m *Machine) rejectCopy(l *link, fault string) {
+	m.emit(Warn{Text: "this peer has discarded the state of another, because " + fault + "; it asks again"})
+	m.deferCopy(min(m.copy.partial.Head.Step, l.Head.Step))
+	m.cancelCopy()
+	m.disconnect(l)
+}
+
+// deferCopy runs after a state has arrived. The next one must be some steps later.
+func (m *Machine) deferCopy(step uint64) {
 	m.copy.unused = min(m.copy.unused+1, maxBackoffs)
-	m.copy.notBefore = c.Head.Step + minRecords<<m.copy.unused
-	m.countAbsence(true, maxRecords)
+	m.copy.notBefore = step + minRecords<<m.copy.unused
 }

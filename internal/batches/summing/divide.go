@@ -78,6 +78,9 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 		}
 	}
 	a, c := m.round.agenda, step.Choose()
+	if a.wasHeld { // the wait does not show how long a step takes
+		m.round.opened = m.now
+	}
 	a.unit = c.Unit
 	a.order = c.Order
 	a.bits = c.Bits

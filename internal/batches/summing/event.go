@@ -80,7 +80,16 @@ type Submit struct {
 }
 
 // Give delivers the state after a step whose instruction has asked for it. There is no answer.
-type Give struct{ State []byte }
+type Give struct {
+	state    []byte
+	checksum uint32
+}
+
+// NewGive reads all of a state, so a driver should call it without holding a lock.
+func NewGive(state []byte) Give { return Give{state: state, checksum: extendChecksum(0, state)} }
+
+// Bytes returns the size of the state.
+func (g Give) Bytes() int64 { return int64(len(g.state)) }
 
 // Detach reports that the trainer is gone, or shares no further batch.
 type Detach struct{}
@@ -96,6 +105,9 @@ type Send struct {
 
 // Disconnect closes a link, which the machine has already forgotten.
 type Disconnect struct{ Peer protocol.Peer }
+
+// Warn tells the user why a state has not passed as it should.
+type Warn struct{ Text string }
 
 // Action is the kind of an Instruction.
 type Action string
@@ -128,7 +140,7 @@ type Instruction struct {
 
 	Shape gradient.Shape `json:"-"` // of that vector
 	Sum   [][]byte       `json:"-"` // in consecutive chunks
-	State []byte         `json:"-"`
+	State [][]byte       `json:"-"` // in consecutive pieces, to which the machine no longer refers
 }
 
 func (Wake) event()     {}
@@ -145,4 +157,5 @@ func (Detach) event()   {}
 
 func (Send) effect()        {}
 func (Disconnect) effect()  {}
+func (Warn) effect()        {}
 func (Instruction) effect() {}

@@ -29,7 +29,7 @@ type link struct {
 	movedAt   protocol.Time // when its Head last changed
 	asked     Head          // in the last Ask
 	answer    Answer        // the last one
-	served    uint64        // the Serial of its last Request that this peer has answered
+	served    uint64        // the Serial of its last Request that this peer has accepted
 	otherData bool          // its trainer has been seen to read other samples
 }
 
@@ -81,7 +81,10 @@ func (m *Machine) removeLink(name protocol.Peer) {
 		return
 	}
 	if l.id == m.self.Want.Donor {
-		m.cancelCopy()
+		m.self.Want = Request{}
+	}
+	if d := m.deliveryTo(l.id); d != nil {
+		d.serial = 0
 	}
 	m.links = filter(m.links, func(other *link) bool { return other != l })
 	m.log.gapUntil = m.self.Head.Step + 2
@@ -182,7 +185,7 @@ func (m *Machine) handleSent(to protocol.Peer) {
 	}
 }
 
-// flush sends this peer's status if it has changed, and as much of the queue as the window allows. If that leaves the
+// flush sends this peer's status if it has changed, and as many bulk messages as the window allows. If that leaves the
 // link without a message for as long as this peer has promised, it repeats the status.
 func (m *Machine) flush(l *link) {
 	if status := m.statusFor(l); l.told != status && slices.Contains(items(m.self.Links), l.id) {
@@ -190,10 +193,12 @@ func (m *Machine) flush(l *link) {
 		l.speaking.speak(m.now)
 		m.emit(Send{To: l.name, Message: l.told})
 	}
-	for len(l.queue) > 0 && l.inFlight < window {
-		m.emit(Send{To: l.name, Message: withMore(l.queue[0], len(l.queue) > 1)})
-		l.queue[0] = nil
-		l.queue = l.queue[1:]
+	for l.inFlight < window {
+		message := m.nextBulk(l)
+		if message == nil {
+			break
+		}
+		m.emit(Send{To: l.name, Message: message})
 		l.inFlight++
 		l.speaking.speak(m.now)
 	}
@@ -201,6 +206,17 @@ func (m *Machine) flush(l *link) {
 		l.speaking.sentAt = m.now
 		m.emit(Send{To: l.name, Message: l.told})
 	}
+}
+
+// nextBulk takes the next message of the queue, or else the next piece of a state. It returns nil if there is neither.
+func (m *Machine) nextBulk(l *link) Message {
+	if len(l.queue) == 0 {
+		return m.nextPiece(l)
+	}
+	message := withMore(l.queue[0], len(l.queue) > 1)
+	l.queue[0] = nil
+	l.queue = l.queue[1:]
+	return message
 }
 
 func withMore(m Message, more bool) Message {

@@ -40,6 +40,9 @@ func (l *log) after(h Head) record {
 	return record{}
 }
 
+// leadsFrom reports whether the log has all sums that follow a head.
+func (m *Machine) leadsFrom(h Head) bool { return h == m.self.Head || m.log.after(h).Entry != nil }
+
 func (m *Machine) bytesOf(records []record) (bytes int64) {
 	for _, r := range records {
 		bytes += int64(m.self.Offer.Bytes(r.Plan.Bits))
@@ -56,6 +59,9 @@ func (m *Machine) hasRoom(records []record) bool {
 // restartLog begins an empty log at a head.
 func (m *Machine) restartLog(h Head) {
 	m.log = log{gapUntil: m.log.gapUntil}
+	if old := m.self.Head.Step; h.Step < old { // it drops the chunks of sums of which it may be a member
+		m.log.gapUntil = max(m.log.gapUntil, old+2)
+	}
 	m.self.Last = nil
 	m.copy.state = nil
 	m.trainer.next = h
@@ -91,11 +97,16 @@ func (m *Machine) checkFull() {
 func (m *Machine) trimLog() {
 	needed := m.trainer.next.Step
 	for _, l := range m.group {
-		needed = min(needed, max(l.Head.Step, l.Want.Step))
+		if l.Phase != Absent && m.leadsFrom(l.Head) {
+			needed = min(needed, l.Head.Step)
+		}
+	}
+	for _, d := range filter(m.deliveries, m.keepsSums) {
+		needed = min(needed, d.head.Step)
 	}
 	for records := &m.log.records; len(*records) > 0; *records = slices.Delete(*records, 0, 1) {
 		oldest := (*records)[0].Parent.Step
-		useful := oldest >= needed || m.bytesOf(*records) <= spareLogBytes
+		useful := oldest >= needed || m.bytesOf(*records) <= m.spareLog
 		if oldest >= m.trainer.next.Step || useful && m.hasRoom((*records)[1:]) {
 			return
 		}

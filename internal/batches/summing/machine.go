@@ -7,8 +7,8 @@
 // leader has every slice, it appends the sum to its log, and the others verify and append it too (log.go).
 //
 // There is no quorum, because the survivor of two peers must go on. A partition therefore forks the log. Each fork is a
-// correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go). So does a joining
-// peer.
+// correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go, give.go). So does a
+// joining peer. The others wait for a peer that copies a large state (hold.go).
 //
 // If sharing saves no time, the peers use the gain instead (verdict.go), or each trains by itself (solo.go).
 //
@@ -47,20 +47,22 @@ type Machine struct {
 	links []*link // by ID
 	group []*link // self, and the links that both ends have in their views, by ID
 
-	trainer  trainer
-	log      log
-	round    round
-	copy     copying
-	verdict  verdict
-	adder    gradient.Adder
-	division protocol.Division // of the last step
+	trainer    trainer
+	log        log
+	round      round
+	copy       copying
+	deliveries []*delivery
+	verdict    verdict
+	adder      gradient.Adder
+	division   protocol.Division // of the last step
 
-	dropsFrom int // longVector, except in tests
+	dropsFrom int   // longVector, except in tests
+	spareLog  int64 // likewise spareLogBytes
 }
 
 // New returns the machine of a peer without links.
 func New(c Config) *Machine {
-	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never, dropsFrom: longVector}
+	m := &Machine{config: c, self: newLink(c.Self), wake: protocol.Never, dropsFrom: longVector, spareLog: spareLogBytes}
 	m.self.Version = version
 	m.self.MinBits = c.MinBits
 	m.adder.Alloc = c.Alloc
@@ -150,6 +152,7 @@ func (m *Machine) advance() {
 	if why := m.obstacle(); why != "" || !m.view.Training {
 		m.wake = protocol.Never
 		m.suspend(why)
+		m.updateDeliveries()
 		return
 	}
 	m.checkDrift()
@@ -157,6 +160,7 @@ func (m *Machine) advance() {
 	m.sendFillers()
 	for {
 		m.wake = protocol.Never
+		m.updateDeliveries()
 		progressed := m.self.follows() && m.extendLog()
 		if answered := m.answerTrainer(); !progressed && !answered {
 			break

@@ -143,6 +143,14 @@ func FuzzMessages(f *testing.F) {
 	leads.Plan = &plan
 	plan.Order = []int{1, 0}
 	ahead.Head, ahead.Last = entry.head(), entry
+	current, wants, holds := ahead, idle, idle
+	current.Version = version
+	piece := Copy{Serial: 1, Head: ahead.Head, Data: make([]byte, minPiece)}
+	piece.Checksum = extendChecksum(0, make([]byte, minPiece+1))
+	last := piece
+	last.Offset, last.Last, last.Data = minPiece, true, []byte{0}
+	wants.Want = Request{Donor: own, Step: 1, Serial: 1, Has: Prefix{Head: ahead.Head, Bytes: 1}}
+	holds.Hold = 1
 	for _, messages := range [][]Message{
 		{
 			idle,
@@ -152,6 +160,8 @@ func FuzzMessages(f *testing.F) {
 		},
 		{leads, Chunk{Key: Key{Vector: plan.vector(head)}, Values: values, More: false}, ahead},
 		{ahead, Answer{Parent: head}, Copy{Serial: 1, Head: ahead.Head, Last: true, Data: []byte{1}}},
+		{current, Answer{Parent: head}, piece, last},
+		{wants, holds},
 	} {
 		var encoded bytes.Buffer
 		for _, m := range messages {
@@ -176,6 +186,8 @@ func FuzzMessages(f *testing.F) {
 				}
 				if instruction, _ := effect.(Instruction); instruction.Action == Train {
 					events = slices.Insert(events, i+1, Event(Submit{Data: values.Data, Work: 1, Repeats: true}))
+				} else if instruction.Give {
+					events = slices.Insert(events, i+1, Event(NewGive(values.Data)))
 				}
 			}
 		}

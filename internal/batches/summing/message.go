@@ -208,7 +208,8 @@ type Contact struct {
 	Waking bool              `json:",omitempty"` // some peer has yet to answer its Ping since the last of those
 }
 
-// version is the Status.Version of this package. Release 0.5.0 has 0, and knows neither Solo nor Chunk.Used.
+// version is the Status.Version of this package. Release 0.5.0 has 0. It knows neither Solo, Chunk.Used nor
+// Status.Hold, and neither checks nor continues a Copy.
 const version = 1
 
 // Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
@@ -227,6 +228,7 @@ type Status struct {
 	Full bool    `json:",omitempty"` // it appends no sum until its trainer has applied one
 	Plan *Plan   `json:",omitempty"` // set if it leads
 	Want Request `json:",omitzero"`
+	Hold uint64  `json:",omitempty"` // the step from which the leader divides no batch, because a peer takes its state
 
 	// The remaining fields describe its trainer.
 	Offer Offer `json:",omitzero"`
@@ -258,7 +260,7 @@ func (s Status) valid() bool {
 	hasTexts := isText(s.Obstacle) && isText(s.WantsSolo)
 	return hasOffer && hasCosts && hasTimes && hasTexts && s.Phase >= Absent && s.Phase <= Working &&
 		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
-		(s.Phase != Working || s.Doing.within(parts)) &&
+		(s.Phase != Working || s.Doing.within(parts)) && s.Want.Has.Bytes >= 0 &&
 		len(items(s.Results)) <= maxTasks && !slices.ContainsFunc(items(s.Results), malformed)
 }
 
@@ -305,6 +307,14 @@ type Request struct {
 	Donor  ID
 	Step   uint64
 	Serial uint64 // tells the requests of a peer apart
+	Has    Prefix `json:",omitzero"` // from an interrupted transfer
+}
+
+// Prefix describes the beginning of a state.
+type Prefix struct {
+	Head     Head
+	Checksum uint32 // of the whole state
+	Bytes    int64
 }
 
 // Key names a chunk.
@@ -348,12 +358,14 @@ type Answer struct {
 
 func (a Answer) valid() bool { return a.Entry == nil || a.Entry.valid() && a.Entry.Parent == a.Parent }
 
-// Copy is the next part of a trainer's state.
+// Copy is the next piece of a trainer's state. One at offset 0 replaces the earlier ones.
 type Copy struct {
-	Serial uint64 // of the Request
-	Head   Head
-	Last   bool   `json:",omitempty"`
-	Data   []byte `json:"-"`
+	Serial   uint64 // of the Request
+	Head     Head
+	Checksum uint32 `json:",omitempty"` // of the whole state
+	Offset   int64  `json:",omitempty"`
+	Last     bool   `json:",omitempty"`
+	Data     []byte `json:"-"`
 }
 
 func (c Copy) valid() bool { return c.Head.valid() && c.Head.Chain != 0 }

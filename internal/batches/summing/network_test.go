@@ -33,6 +33,13 @@ type network struct {
 	sized  bool                   // the parts are rows of unequal length
 	early  func(bytes int) int    // how many of a gradient leave half-way through its task
 
+	ballast     []byte            // follows the counts in each state
+	pieceTime   protocol.Duration // of minPiece bytes of a state; 0: as for any message
+	damage      func(*Copy)       // changes the next piece
+	closesLinks bool              // the machines may
+	copied      int               // bytes of states
+	warnings    []string
+
 	awaited     *trigger
 	repetitions int // of a status that has not changed
 }
@@ -68,6 +75,8 @@ type testPeer struct {
 	wake    protocol.Time
 
 	evaluation protocol.Duration // after its next step
+	everyStep  protocol.Duration // likewise, after each
+	restartsAt uint64            // after that step, once; 0: never
 
 	call     protocol.Duration // the fixed time of a forward pass
 	copying  protocol.Duration // that each task takes besides its work
@@ -226,7 +235,11 @@ func (n *network) stepNow(p *testPeer, ev Event) {
 		case Instruction:
 			n.after(0, func() { p.whenAwake(func() { n.obey(p, e) }) })
 		case Disconnect:
-			n.t.Errorf("%s has closed its link to %s", p.name, e.Peer)
+			if n.cut(p, n.peers[e.Peer[1]-'0']); !n.closesLinks {
+				n.t.Errorf("%s has closed its link to %s", p.name, e.Peer)
+			}
+		case Warn:
+			n.warnings = append(n.warnings, e.Text)
 		}
 	}
 	if at := p.Wake(); at < p.wake {
@@ -257,7 +270,11 @@ func (n *network) send(p, q *testPeer, m Message) {
 			}
 			l.status = status
 		}
-		l.arrival = max(l.arrival, n.arrival(p, PayloadSize(m)))
+		if c, ok := decoded.(Copy); ok && n.pieceTime > 0 {
+			decoded = n.sendPiece(l, c)
+		} else {
+			l.arrival = max(l.arrival, n.arrival(p, PayloadSize(m)))
+		}
 		arrive := func() {
 			if n.pipes[ends] != l {
 				return
@@ -268,6 +285,16 @@ func (n *network) send(p, q *testPeer, m Message) {
 		}
 		n.after(l.arrival.Sub(n.now), func() { p.whenAwake(arrive) }) // a freeze also stops what it has yet to write
 	}
+}
+
+func (n *network) sendPiece(l *pipe, c Copy) Copy {
+	l.arrival = max(l.arrival, n.now).Add(n.pieceTime.Times(float64(len(c.Data)) / minPiece))
+	n.copied += len(c.Data)
+	if n.damage != nil {
+		n.damage(&c)
+		n.damage = nil
+	}
+	return c
 }
 
 func (n *network) arrival(from *testPeer, size int) protocol.Time {
@@ -307,7 +334,10 @@ func (n *network) obey(p *testPeer, i Instruction) {
 		}
 		copy(p.counts[p.head.Step*testParts:], counts)
 	case Load:
-		_, _ = binary.Decode(i.State, binary.LittleEndian, p.counts) // the test compares them
+		state := slices.Concat(i.State...)
+		if counted, _ := binary.Decode(state, binary.LittleEndian, p.counts); !bytes.Equal(state[counted:], n.ballast) {
+			n.t.Errorf("%s has loaded a damaged state", p.name)
+		}
 		p.offset = 0
 	case Alone:
 		if i.Steps > 0 {
@@ -322,9 +352,14 @@ func (n *network) obey(p *testPeer, i Instruction) {
 	}
 	p.stepped = append(p.stepped, n.now)
 	if p.head = i.Head; i.Give {
-		n.step(p, Give{State: slices.Clone(floats.Bytes(p.counts))})
+		n.step(p, NewGive(slices.Concat(floats.Bytes(p.counts), n.ballast)))
 	}
-	n.after(p.evaluation+n.upTo(partTime/10), func() { n.begin(p, 0) })
+	if p.restartsAt > 0 && p.head.Step >= p.restartsAt {
+		p.restartsAt = 0
+		n.restart(p)
+		return
+	}
+	n.after(p.evaluation+p.everyStep+n.upTo(partTime/10), func() { n.begin(p, 0) })
 	p.evaluation = 0
 }
 

@@ -20,6 +20,7 @@ type agenda struct {
 	tasks    []assignment
 	terms    []Task
 	closing  bool              // see Plan
+	wasHeld  bool              // see isHeld
 	begun    bool              // a trainer has begun the step
 	expected protocol.Duration // of the longest task in the first division
 	finished bool              // the trainers have submitted all terms
@@ -228,6 +229,9 @@ func (m *Machine) fillGaps(s survey, members []*link) survey {
 		}
 		if len(a.tasks) > 0 || len(s.finished) > 0 {
 			m.repair(missing[0], takers, s.pending)
+		} else if m.isHeld() {
+			a.wasHeld = true
+			break
 		} else if batch, known := m.nextBatch(members); known {
 			m.divide(batch, takers, members)
 		} else {

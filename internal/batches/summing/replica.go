@@ -112,14 +112,14 @@ func (r *Replica) Finish(i Instruction) (protocol.Trained, bool) {
 		Block: r.block.Block, Params: params, Steps: 1, Step: float64(i.Head.Step),
 		Course: protocol.Course{Follows: true, Rate: r.follow(), Layout: r.offer.layout()},
 	}
-	switch {
+	switch state := slices.Concat(i.State...); {
 	case i.Action == Apply:
 		sum := make([]float32, r.offer.Size)
 		copy(floats.Bytes(sum), slices.Concat(i.Sum...))
 		done.Loss = sum[len(params)]
 		r.trainer.Apply(params, sum[:len(params)])
-	case len(i.State) == 4*(len(params)+len(moments)):
-		copy(floats.Bytes(moments), i.State[copy(floats.Bytes(params), i.State):])
+	case len(state) == 4*(len(params)+len(moments)):
+		copy(floats.Bytes(moments), state[copy(floats.Bytes(params), state):])
 	default:
 		return protocol.Trained{}, false
 	}
@@ -151,5 +151,5 @@ func (r *Replica) TrainedWhole(done *protocol.Trained, after Action) {
 
 // Give returns the state after Finish.
 func (r *Replica) Give() Give {
-	return Give{State: floats.Bytes(slices.Concat(r.params, r.trainer.Moments()))}
+	return NewGive(floats.Bytes(slices.Concat(r.params, r.trainer.Moments())))
 }

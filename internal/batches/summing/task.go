@@ -36,6 +36,9 @@ func (m *Machine) nextTask() (Range, *Plan) {
 		}
 		return Range{}, nil
 	}
+	if isIdle && s.Offer.Eager && s.Offer.Repeats && m.awaitsPiece() { // else its loop trains after the transfer
+		return Range{Count: smallestTask(s.Offer)}, m.planOfLagging()
+	}
 	leader := m.leader()
 	if leader == nil || s.Spent {
 		return Range{}, nil

@@ -16,6 +16,7 @@ type trainer struct {
 	order     []int         // to which their ranges refer
 	applied   gradient.Bits // the code of its last sum
 	hasLoaded bool          // its last instruction was Load
+	gives     bool          // its last instruction has asked for its state, which has yet to come
 	usage     Usage         // including the current step
 	sums      Sums
 	timing    timing
@@ -125,6 +126,7 @@ func (m *Machine) forgetState() {
 // dropChunks keeps the fillers and their sample, because peers begin at different times.
 func (m *Machine) dropChunks() {
 	clear(m.self.inbox)
+	m.deliveries = nil
 	for _, l := range m.links {
 		l.queue = filter(l.queue, isFiller)
 		clear(l.inbox)
@@ -134,6 +136,7 @@ func (m *Machine) dropChunks() {
 func (m *Machine) instruct(i Instruction) {
 	m.trainer.asks = false
 	m.trainer.hasLoaded = i.Action == Load
+	m.trainer.gives = i.Give
 	m.trainer.timing.instructed = m.now
 	m.emit(i)
 }
@@ -145,12 +148,13 @@ func (m *Machine) answerTrainer() bool {
 		return false
 	}
 	task, plan := m.nextTask()
+	awaitsLink := s.Hold != 0 || m.awaitsPiece() // a step outside the log would make the state useless
 	switch next := m.log.after(t.next); {
 	case t.solo != solo{} && m.rests():
 		return false
 	case t.solo != solo{}:
 		m.instructSolo()
-	case len(m.view.Peers) == 0 && s.At == s.Head && s.Results == nil:
+	case len(m.view.Peers) == 0 && s.At == s.Head && s.Results == nil && !awaitsLink:
 		m.endStep(Head{Step: s.At.Step, Depth: s.At.Depth})
 		m.restartLog(s.At)
 		m.division = protocol.Division{}
@@ -186,9 +190,8 @@ func (m *Machine) apply(r record) {
 	}
 	m.accountStep(&r.Plan)
 	m.beginSolo(r.Plan.Solo)
-	gives := m.find(m.awaitsCopy) != nil && m.isFinite(r)
 	m.instruct(Instruction{
-		Action: Apply, Head: r.head(), Give: gives, Closing: r.Plan.Closing,
+		Action: Apply, Head: r.head(), Give: m.prepareGive(r), Closing: r.Plan.Closing,
 		Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum,
 	})
 }

@@ -163,7 +163,7 @@ func (e turn) event(t *testing.T) summing.Event {
 		submit.Data = e.Data
 		return submit
 	case "give":
-		return summing.Give{State: e.Data}
+		return summing.NewGive(e.Data)
 	case "detach":
 		return summing.Detach{}
 	}
@@ -185,7 +185,7 @@ func (r *replay) step(ev summing.Event) {
 			case summing.Instruction:
 				body, err := json.Marshal(e)
 				check(r.t, err)
-				payload := append(slices.Concat(e.Sum...), e.State...)
+				payload := slices.Concat(append(e.Sum, e.State...)...)
 				r.instructions = append(r.instructions, sumsMessage{testkit.FieldsOf(r.t, body), payload})
 			case summing.Disconnect:
 				r.t.Fatalf("the machine has closed its link to %s", e.Peer)

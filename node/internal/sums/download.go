@@ -64,6 +64,9 @@ func (d *download) forgetLocked() {
 }
 
 func (d *download) instruct(i summing.Instruction) error {
+	if i.Action == summing.Load {
+		return d.writeState(i)
+	}
 	if d.region == nil || i.Action != summing.Apply {
 		return d.writeWithBlob(i)
 	}
@@ -88,17 +91,19 @@ func (d *download) instruct(i summing.Instruction) error {
 
 func isSame(a, b []byte) bool { return &a[0] == &b[0] }
 
-func (d *download) writeWithBlob(i summing.Instruction) (err error) {
-	blob := len(i.State)
-	parts := net.Buffers{nil, i.State}
-	for _, chunk := range i.Sum {
-		blob += len(chunk)
-		parts = append(parts, chunk)
-	}
-	if parts[0], err = frame.Head(i, uint64(blob)); err != nil {
+func (d *download) writeWithBlob(i summing.Instruction) error {
+	head, err := frame.Head(i, sizeOf(i.Sum))
+	if err != nil {
 		return err
 	}
-	return d.writeBuffers(parts)
+	return d.writeBuffers(append(net.Buffers{head}, i.Sum...))
+}
+
+func sizeOf(parts [][]byte) (bytes uint64) {
+	for _, part := range parts {
+		bytes += uint64(len(part))
+	}
+	return bytes
 }
 
 // sendEarly sends what has arrived, except for the last slot. It stops before a value that is not finite, which may

@@ -3,6 +3,7 @@
 //
 // A script (script.go) writes its gradient to shared memory (region.go), a slot at a time. The agent codes that into
 // chunks (upload.go), whose buffers it recycles (pool.go), and passes the sum back in the same way (download.go).
+// The state of a trainer passes through the socket (state.go).
 package sums
 
 import (
@@ -25,6 +26,8 @@ type Dial func(context.Context, protocol.Peer) (io.ReadWriteCloser, error)
 type Hub struct {
 	// Memory is the folder for the memory that the hub shares with a script; empty selects a default.
 	Memory string
+	// Warn passes a line to the user. It may be nil.
+	Warn func(text string)
 
 	self   protocol.Peer
 	dial   Dial
@@ -33,15 +36,16 @@ type Hub struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 
-	mu       sync.Mutex
-	machine  *summing.Machine
-	pool     pool
-	timer    *time.Timer
-	wake     protocol.Time   // for which the timer is set
-	peers    []protocol.Peer // in the view
-	links    map[protocol.Peer]*link
-	dialling map[protocol.Peer]bool
-	trainer  *Conversation // or nil
+	mu         sync.Mutex
+	machine    *summing.Machine
+	pool       pool
+	timer      *time.Timer
+	wake       protocol.Time   // for which the timer is set
+	peers      []protocol.Peer // in the view
+	links      map[protocol.Peer]*link
+	dialling   map[protocol.Peer]bool
+	trainer    *Conversation // or nil
+	stateBytes int64         // see releaseState
 }
 
 // New returns a hub without neighbours.
@@ -127,8 +131,13 @@ func (h *Hub) step(ev summing.Event) {
 			delete(h.links, e.Peer)
 		case summing.Instruction:
 			h.trainer.instruct(e)
+		case summing.Warn:
+			if h.Warn != nil {
+				go h.Warn(e.Text)
+			}
 		}
 	}
+	h.releaseState(ev)
 	if h.trainer != nil {
 		chunks, _, _ := h.machine.Arrived()
 		h.trainer.signalArrival(len(chunks))

@@ -95,12 +95,7 @@ func (s *script) handle(r request, blob uint64) error {
 		s.returnCredit()
 		return nil
 	case r.Kind == "give" && blob > 0 && blob <= uint64(summing.MaxState(size)):
-		state := make([]byte, blob)
-		_, err := io.ReadFull(s.in, state)
-		if err == nil {
-			s.Tell(summing.Give{State: state})
-		}
-		return err
+		return s.handleGive(int(blob))
 	}
 	return fmt.Errorf("%w: %.20q with a blob of %d bytes is outside the limits", ErrRequest, r.Kind, blob)
 }

@@ -1,0 +1,65 @@
+package sums
+
+// This file passes a trainer's state between the script and the machine. A state is several times larger than all else
+// in an agent, and the garbage collector would keep its memory for minutes, so the hub returns that to the system.
+
+import (
+	"io"
+	"net"
+	"runtime/debug"
+	"slices"
+
+	"github.com/starling-ml/starling/internal/batches/summing"
+	"github.com/starling-ml/starling/internal/frame"
+)
+
+const (
+	// largeState is the size from which a state is worth some collections.
+	largeState = 32 << 20
+	// loadPortions is the number of times that memory is returned while the script reads a state.
+	loadPortions = 12
+)
+
+func (s *script) handleGive(size int) error {
+	state := make([]byte, size)
+	if _, err := io.ReadFull(s.in, state); err != nil {
+		return err
+	}
+	s.Tell(summing.NewGive(state))
+	return nil
+}
+
+// writeState writes the instruction Load. The script keeps what it reads until it has all, so the agent drops each
+// portion that it has written, and their host needs little more than the memory of one state.
+func (d *download) writeState(i summing.Instruction) error {
+	size := sizeOf(i.State)
+	head, err := frame.Head(i, size)
+	if err != nil {
+		return err
+	}
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	_, err = d.out.Write(head)
+	for portion := range slices.Chunk(i.State, len(i.State)/loadPortions+1) {
+		if buffers := net.Buffers(portion); err == nil {
+			_, err = buffers.WriteTo(d.out)
+		}
+		clear(portion)
+		if size >= largeState {
+			debug.FreeOSMemory()
+		}
+	}
+	return err
+}
+
+// releaseState runs after each step of the machine, which may have dropped a state or refused one.
+func (h *Hub) releaseState(ev summing.Event) {
+	before := h.stateBytes
+	if give, ok := ev.(summing.Give); ok {
+		before = give.Bytes()
+	}
+	h.stateBytes = h.machine.StateBytes()
+	if before-h.stateBytes >= largeState {
+		go debug.FreeOSMemory()
+	}
+}
