@@ -120,6 +120,13 @@ class Holdings:
         with ExitStack() as stack:
             for module, stream in self._streams:
                 stack.enter_context(module.stream(stream))
+            with self.on_own_devices():
+                yield
+
+    @contextmanager
+    def on_own_devices(self) -> Iterator[None]:
+        """Make this rank's device the current one, which the script may not have done."""
+        with ExitStack() as stack:
             for device in self.devices:
                 if select := getattr(getattr(torch, device.type, None), "device", None):
                     stack.enter_context(select(device.index))
