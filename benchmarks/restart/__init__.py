@@ -1,0 +1,1 @@
+"""The time and the memory in which a restarted peer takes the state of another."""
