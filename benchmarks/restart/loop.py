@@ -14,6 +14,7 @@ import signal
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 import starling
 import torch
@@ -30,7 +31,8 @@ def main() -> None:
     dies = peer == "peer-2" and not any(folder.glob(f"{peer}.*"))
     torch.manual_seed(1)
     model = Sleeper(weights, TENSORS, seconds / MICRO_BATCHES)
-    optimizer = starling.wrap(torch.optim.Adam(model.parameters(), lr=1e-4, fused=True), model)
+    adam: Any = torch.optim.Adam  # the stubs of PyTorch 1.13 lack an option
+    optimizer = starling.wrap(adam(model.parameters(), lr=1e-4, fused=True), model)
     with (folder / f"{peer}.{os.getpid()}").open("w", buffering=1) as record:
         print(json.dumps({"agent": os.getppid()}), file=record)
         for step in starling.steps(steps):

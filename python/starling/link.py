@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import select
 import socket
@@ -25,12 +26,19 @@ class Refused(RuntimeError):
         self.code = code
 
 
+class _ShortReads(socket.SocketIO):
+    """Reads at most a chunk in one call. macOS refuses a read of 2 GiB."""
+
+    def readinto(self, buffer: Any) -> int | None:
+        return super().readinto(memoryview(buffer)[:CHUNK])
+
+
 class Link:
     """A connection that carries messages. An OSError says that the other side is gone."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._socket = connection
-        self._in = connection.makefile("rb")
+        self._in = io.BufferedReader(_ShortReads(connection, "rb"))
 
     @classmethod
     def connect(cls, path: str, silence: float | None) -> Link:

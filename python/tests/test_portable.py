@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 import torch
 from starling._summing import portable, signature
+from starling._summing.intake import Intake
 
 STATE = {
     0: {"step": torch.tensor(3.0), "mean": torch.arange(6.0).view(2, 3).T.bfloat16(), "none": torch.zeros(0, 2)},
@@ -19,13 +20,20 @@ def encoded(state):
     return bytearray(b"".join(portable.encode(state)))
 
 
+def decoded(data):
+    def read(offset, size):
+        return memoryview(data)[offset : offset + size]
+
+    return Intake(read).place(portable.decode(read, len(data)), None)
+
+
 def of_text(text):
     text += " " * ((8 - len(text)) % 16)
     return bytearray(portable.LENGTH.pack(len(text)) + text.encode() + bytes(16))
 
 
 def test_a_state_keeps_its_types():
-    assert repr(portable.decode(encoded(STATE))) == repr(STATE)
+    assert repr(decoded(encoded(STATE))) == repr(STATE)
 
 
 def test_an_object_is_refused_by_its_name():
@@ -46,7 +54,7 @@ def test_an_object_is_refused_by_its_name():
 )
 def test_a_state_outside_the_limits_is_refused(text):
     with pytest.raises(ValueError):
-        portable.decode(of_text(text))
+        decoded(of_text(text))
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -57,7 +65,7 @@ def test_a_damaged_state_is_refused_or_is_a_state(seed):
         for _ in range(dice.randrange(4)):
             data[dice.randrange(len(data))] = dice.choice(b'0129-.,[]{}" e\0\xff')
         with suppress(ValueError):
-            assert len(encoded(portable.decode(data))) <= 2 * len(valid)
+            assert len(encoded(decoded(data))) <= 2 * len(valid)
             accepted += 1
     assert 0 < accepted < 1000
 

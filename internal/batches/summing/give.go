@@ -188,8 +188,8 @@ func (m *Machine) nextPiece(l *link) Message {
 	}
 }
 
-// StateBytes returns the size of the largest state that the machine is sending or receiving. When that falls, the driver
-// may return the memory to the system.
+// StateBytes returns the size of the largest state that the machine is sending or receiving. When that falls, the
+// driver may return the memory to the system.
 func (m *Machine) StateBytes() int64 {
 	bytes := m.copy.partial.Bytes
 	for _, d := range m.deliveries {

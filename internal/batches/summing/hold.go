@@ -4,8 +4,8 @@ package summing
 //
 // With Adam, a state has the size of twelve sums in 8 bits. If the others trained on, the donor would have to keep all
 // their sums, and the receiver would catch up only if those arrived faster than they are made. The donor therefore asks
-// the leader to begin no further sum once its log has used up spareLogBytes. It withdraws that request when the receiver
-// can train, when that makes no progress, or when the wait would cost more time than the receiver can still save.
+// the leader to begin no further sum once its log has used up spareLogBytes. It withdraws that request when the
+// receiver can train, when that makes no progress, or when the wait would cost more time than it can still save.
 
 import (
 	"cmp"

@@ -7,8 +7,8 @@
 // leader has every slice, it appends the sum to its log, and the others verify and append it too (log.go).
 //
 // There is no quorum, because the survivor of two peers must go on. A partition therefore forks the log. Each fork is a
-// correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go, give.go). So does a
-// joining peer. The others wait for a peer that copies a large state (hold.go).
+// correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go, give.go). So does
+// a joining peer. The others wait for a peer that copies a large state (hold.go).
 //
 // If sharing saves no time, the peers use the gain instead (verdict.go), or each trains by itself (solo.go).
 //

@@ -17,6 +17,7 @@ from .._agent import zero
 from .._checks.watch import local, sample
 from .._clock import kinds
 from .._devices.host import fetch
+from .._devices.paged import is_paged
 from ..link import Refused
 from .masters import Masters
 
@@ -146,7 +147,7 @@ class Copies:
         """Yield the floating-point tensors below value, each with the parameter under which it is stored, if any."""
         if isinstance(value, torch.Tensor):
             has_values = value.is_floating_point() and not value.is_sparse and not value.is_meta
-            if has_values and id(value) not in self._parameters:
+            if has_values and not is_paged(value) and id(value) not in self._parameters:  # only moments are paged
                 yield path, owner, value
         elif len(path) > MAX_DEPTH:
             return

@@ -8,13 +8,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
+import numpy as np
 import torch
 
 from .._clock.overhead import overhead
 from ..link import Link
 from . import codes
-from .instruction import WHOLE, Action, Instruction
+from .instruction import WHOLE, Action, Instruction, Parcel
 from .vector import Vector
+from .wires import Wires
 
 
 class Channel:
@@ -26,6 +28,7 @@ class Channel:
 
     def __init__(self, address: str, vector: Vector) -> None:
         self.vector = vector
+        self.wires = Wires()
         self._address = address
         self._link: Link | None = None
         self._slot_bytes = 4 * vector.gradients.limit
@@ -171,9 +174,9 @@ class Channel:
             self._unread = Instruction.parse(body)
             return self._unread
         else:
-            state = bytearray(size)
+            state = np.empty(size, np.uint8)  # it takes memory only as it is filled, while the agent frees its own
             link.read_into(state)
-            return Instruction.parse(body, state)
+            return Instruction.parse(body, Parcel(size, state))
         return None
 
     def _take_part(self, link: Link, body: dict[str, Any]) -> None:

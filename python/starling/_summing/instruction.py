@@ -24,6 +24,26 @@ class Head(NamedTuple):
     depth: int = 0  # the steps that the optimizers' state has been through
 
 
+class Parcel:
+    """The bytes of another peer's state. Only rank 0 has them, until its loop has reached their step."""
+
+    def __init__(self, size: int = 0, data: Any = b"") -> None:
+        self.size = size
+        self.data = data
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Leave the bytes out of a collective."""
+        return Parcel, (self.size,)
+
+    def release(self) -> None:
+        """Free the bytes, whatever still refers to their instruction."""
+        self.size = 0
+        self.data = b""
+
+
+NO_STATE = Parcel()
+
+
 class Instruction(NamedTuple):
     """One answer."""
 
@@ -38,10 +58,10 @@ class Instruction(NamedTuple):
     spare: bool = False  # other peers train the rows of the task too
     closing: bool = False  # the peers are about to train alone, so a batch for a later step must stay whole
     steps: int = 1  # that the script trains alone before it asks again
-    state: Any = b""  # to load
+    state: Parcel = NO_STATE  # to load
 
     @staticmethod
-    def parse(body: dict[str, Any], state: Any = b"") -> Instruction:
+    def parse(body: dict[str, Any], state: Parcel = NO_STATE) -> Instruction:
         """Return the instruction in a message."""
         task, head = body.get("task", {}), body.get("head", {})
         first = task.get("first", 0)

@@ -6,7 +6,8 @@ need no group.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
@@ -15,9 +16,12 @@ import torch
 
 from .._clock.overhead import overhead
 from .._devices.host import fetch
+from .._distributed import channel
+from ..mesh import Mesh
 from .channel import Channel
 from .instruction import Instruction
 from .vector import Vector
+from .wires import Wires
 
 distributed: Any = torch.distributed
 CHUNK = 1 << 26  # bytes that pass through a device at a time
@@ -34,11 +38,20 @@ def own() -> int:
     return int(distributed.get_rank()) if count() > 1 else 0
 
 
+@contextmanager
+def _on_own_device() -> Iterator[None]:
+    """Select this rank's device. Collectives of objects use the current one, which the script may have left at 0."""
+    holdings = getattr(Mesh.current, "_holdings", None)
+    with holdings.on_own_devices() if holdings else nullcontext():
+        yield
+
+
 def from_first(compute: Callable[[], T]) -> T:
     """Call a function at rank 0, and return its result at all ranks."""
     results: list[Any] = [None if own() else compute()]
     if count() > 1:
-        distributed.broadcast_object_list(results, 0)
+        with _on_own_device():
+            distributed.broadcast_object_list(results, 0)
     return results[0]  # type: ignore[no-any-return]
 
 
@@ -46,8 +59,21 @@ def gather(value: T) -> list[T]:
     """Return the value of each rank."""
     values = [value] * count()
     if count() > 1:
-        distributed.all_gather_object(values, value)
+        with _on_own_device():
+            distributed.all_gather_object(values, value)
     return values
+
+
+@contextmanager
+def together() -> Iterator[None]:
+    """Raise ValueError at all ranks if the block fails at any."""
+    try:
+        yield
+    except Exception as error:
+        why = str(error) if isinstance(error, ValueError) else f"it cannot be loaded ({type(error).__name__}: {error})"
+        raise ValueError(next(each for each in gather(why) if each is not None)) from error
+    if failures := [each for each in gather(None) if each is not None]:
+        raise ValueError(failures[0])
 
 
 def interleave(items: list[T]) -> list[T]:
@@ -82,7 +108,8 @@ def _through_device(tensor: Any, collective: Callable[[Any], Any]) -> None:
     """Apply a collective in place. NCCL takes no tensors on the host."""
     needs_device = tensor.device.type == "cpu" and "gloo" not in distributed.get_backend()
     for part in tensor.view(-1).split(CHUNK // tensor.element_size()):
-        moved = part.to(_device()) if needs_device else part
+        with _on_own_device():
+            moved = part.to(_device()) if needs_device else part
         collective(moved)
         if needs_device:
             part.copy_(moved)
@@ -99,16 +126,18 @@ class Relay(Channel):
 
     def __init__(self, address: str, vector: Vector) -> None:
         super().__init__(address, vector)
+        with _on_own_device():
+            self.wires = Wires(own(), channel.connect())
         self._pieces: dict[int, tuple[Any, int]] = {}  # of the sum at rank 0, with their bits, by their first value
 
     def begin(self, **fields: Any) -> Instruction:
-        return from_first(partial(super().begin, **fields))
+        return self._from_agent(partial(super().begin, **fields))
 
     def submit(self, **fields: Any) -> Instruction:
-        return from_first(partial(super().submit, **fields))
+        return self._from_agent(partial(super().submit, **fields))
 
     def receive(self) -> bool:
-        places = from_first(self._collect)
+        places = self._from_agent(self._collect)
         pieces, self._pieces = self._pieces, {}
         with overhead.copying():
             for first, size, bits in places:
@@ -116,6 +145,11 @@ class Relay(Channel):
                 _through_device(data, lambda part: distributed.broadcast(part, 0))
                 self.vector.take(first, data, bits)
         return bool(places)
+
+    def _from_agent(self, ask: Callable[[], T]) -> T:
+        """Like from_first, but the collective begins only when the agent has answered."""
+        answer: Any = self.wires.await_first(ask)
+        return from_first(lambda: answer)  # type: ignore[no-any-return]
 
     def _collect(self) -> list[tuple[int, int, int]]:
         """Return the first value, the bytes and the bits of each piece, or none if the agent is gone."""

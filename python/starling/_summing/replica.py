@@ -5,17 +5,20 @@ from __future__ import annotations
 import re
 import zlib
 from collections.abc import Callable
-from copy import deepcopy
+from inspect import signature
 from typing import Any
 
 import torch
 
+from .._agent.archive import map_leaves
 from .._checks.watch import sampled
 from .._clock.rates import follows_loss
+from .._devices.paged import settled
 from .._devices.settings import assign, is_tensor
-from .._devices.shards import gathered, sharded_like
+from .._devices.shards import gathered
 from ..mesh import Mesh
-from . import codes
+from . import codes, ranks
+from .intake import Intake
 
 PROBED_TENSORS = 8
 PROBED_VALUES = 8  # of each
@@ -24,6 +27,10 @@ SCHEDULED = ("lr", "initial_lr", "momentum", "betas")  # this peer's scheduler s
 OF_THE_DEVICE = ("params", "fused", "foreach", "capturable")
 # These optimizers keep their loss with 4 bits. Muon and SGD at a high rate do not.
 ADAM = re.compile(r"(Paged|Fused)?AdamW?(8bit|32bit)?")
+
+
+class HalfLoaded(RuntimeError):
+    """The replica has a part of another peer's state, so the script must neither train nor save it."""
 
 
 class Counts:
@@ -91,7 +98,7 @@ class Replica:
 
     def checksum(self) -> int:
         """Return a checksum of some values of every parameter, and of the optimizers' tensors."""
-        samples = [sampled(gathered(t)).clone() for t in self.parameters + self._moments()]
+        samples = [sampled(gathered(settled(t))).clone() for t in self.parameters + self._moments()]
         return zlib.crc32(_on_host(samples).numpy().tobytes())
 
     def state(self) -> dict[str, Any]:
@@ -102,27 +109,58 @@ class Replica:
             "parts": {name: part.state_dict() for name, part in self._followers().items()},
         }
 
-    def load(self, state: dict[str, Any]) -> None:
-        """Take a result of state, without keeping its tensors. One of another model or optimizer changes nothing."""
-        tensors, optimizers = self.tensors(), self._optimizers()
-        if [t.shape for t in state["tensors"]] != [t.shape for t in tensors]:
+    def load(self, state: Any, intake: Intake) -> None:
+        """Take a decoded result of state, into the existing tensors. This is a collective.
+
+        A ValueError leaves a usable replica. That is unchanged, unless the error names one of its parts.
+        """
+        optimizers, followers = self._optimizers(), self._followers()
+        with ranks.together():
+            saved = self._place(state, optimizers, intake)
+            theirs = {name: part for name, part in state["parts"].items() if name in followers}
+            parts = {name: intake.place(part, followers[name].state_dict()) for name, part in theirs.items()}
+        with intake.lending():
+            self._rehearse(optimizers, saved)
+            try:
+                self._mesh.session.forget_copies()
+                intake.write()
+                self._load_optimizers(optimizers, saved)
+            except Exception as error:
+                raise HalfLoaded(f"the state of another peer has failed to load half-way: {error}") from error
+            with ranks.together():
+                _load_parts(followers, parts)
+
+    def _place(self, state: Any, optimizers: list[Any], intake: Intake) -> list[Any]:
+        """Find the places of the model's tensors, and return the optimizers' states with theirs."""
+        tensors = self.tensors()
+        if [getattr(t, "shape", None) for t in state["tensors"]] != [t.shape for t in tensors]:
             raise ValueError("it has other tensors")
         if [kind for kind, _ in state["optimizers"]] != [self._kind(each) for each in optimizers]:
             raise ValueError("it has another optimizer")
-        self._mesh.session.forget_copies()
-        for optimizer, (_, saved) in zip(optimizers, state["optimizers"]):
-            self._load_optimizer(optimizer, deepcopy(saved))
-        for own, theirs in zip(tensors, state["tensors"]):
-            own.copy_(sharded_like(own, theirs))
-        for name, part in self._followers().items():
-            if name in state["parts"]:
-                part.load_state_dict(deepcopy(state["parts"][name]))
+        for own, slot in zip(tensors, state["tensors"]):
+            intake.into(own, slot)
+        pairs = zip(optimizers, state["optimizers"])
+        return [self._place_optimizer(optimizer, theirs, intake) for optimizer, (_, theirs) in pairs]
+
+    def _rehearse(self, optimizers: list[Any], saved: list[Any]) -> None:
+        """Load the states before their places are filled, while an optimizer that refuses one can still go back."""
+        before = [_detached(self._own_state(each)) for each in optimizers]
+        try:
+            with ranks.together():
+                self._load_optimizers(optimizers, saved)
+        except ValueError:
+            self._load_optimizers(optimizers, before)
+            raise
+
+    def _load_optimizers(self, optimizers: list[Any], states: list[Any]) -> None:
+        for optimizer, state in zip(optimizers, states):
+            self._load_optimizer(optimizer, _detached(state))
 
     def tensors(self) -> list[Any]:
         """Return the parameters and the buffers that are a part of the state."""
         return [*(p.data for p in self.parameters), *map(self._mesh.model.read, self._copied)]
 
-    # The replicas of the module sharded override these five.
+    # The replicas of the module sharded override these.
 
     def _trained(self) -> list[Any]:
         return [p for each in self._all_optimizers() for p in parameters_of(each) if p.requires_grad]
@@ -137,13 +175,21 @@ class Replica:
     def _optimizer_state(self, optimizer: Any) -> Any:
         return optimizer.state_dict()
 
+    def _own_state(self, optimizer: Any) -> Any:
+        """Return what this rank has of that, in the form that _load_optimizer takes."""
+        return optimizer.state_dict()
+
+    def _place_optimizer(self, optimizer: Any, theirs: Any, intake: Intake) -> Any:
+        return place_state(optimizer, theirs, intake)
+
     def _load_optimizer(self, optimizer: Any, saved: Any) -> None:
         """Load a state. The groups are a part of it, because Prodigy and Schedule-Free keep their sums there."""
         for own, theirs in zip(optimizer.state_dict()["param_groups"], saved["param_groups"]):
             kept = OF_THE_DEVICE + SCHEDULED if "initial_lr" in own else OF_THE_DEVICE
             theirs.update({key: own[key] for key in kept if key in own})
         before = list(optimizer.param_groups)
-        optimizer.load_state_dict(saved)
+        moves = "move_to_device" in signature(optimizer.load_state_dict).parameters  # bitsandbytes, also what is paged
+        optimizer.load_state_dict(saved, **({"move_to_device": False} if moves else {}))
         for old, group in zip(before, optimizer.param_groups):
             for key in [key for key in old if is_tensor(old[key]) and key in group]:  # it must stay on its device
                 loaded, group[key] = group[key], old[key]
@@ -173,6 +219,37 @@ class Replica:
 def _follows_model(part: Any) -> bool:
     is_average = isinstance(part, torch.nn.Module) or hasattr(part, "shadow_params")
     return is_average or hasattr(part, "get_scale") or follows_loss(part)
+
+
+def place_state(optimizer: Any, theirs: dict[str, Any], intake: Intake) -> dict[str, Any]:
+    """Return the state_dict of an optimizer, with its own moments as the places of another's."""
+    own, parameters = optimizer.state_dict(), dict(enumerate(parameters_of(optimizer)))
+    placed = {}
+    for key, value in theirs.items():
+        if key == "param_groups":  # _load_optimizer keeps some of its own
+            placed[key] = intake.place(value, None)
+        elif key == "state":
+            placed[key] = {i: intake.place(value[i], own[key].get(i), parameters.get(i)) for i in value}
+        else:
+            placed[key] = intake.place(value, own.get(key), parameters[0])
+    return placed
+
+
+def _load_parts(parts: dict[str, Any], states: dict[str, Any]) -> None:
+    """Load all states, even if a part refuses its own."""
+    refusals = []
+    for name in filter(states.__contains__, parts):
+        try:
+            parts[name].load_state_dict(states[name])
+        except Exception as error:  # noqa: BLE001 (each part has its own)
+            refusals.append(f'its part "{name}" does not fit ({type(error).__name__}: {error})')
+    if refusals:
+        raise ValueError(refusals[0])
+
+
+def _detached(state: Any) -> Any:
+    """Copy the containers and the scalars of a state, which a loader may change."""
+    return map_leaves(lambda leaf: leaf.clone() if isinstance(leaf, torch.Tensor) and not leaf.dim() else leaf, state)
 
 
 def parameters_of(optimizer: Any) -> list[Any]:

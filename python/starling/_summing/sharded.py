@@ -8,24 +8,15 @@ import torch
 
 from .._agent import zero
 from .._agent.archive import map_leaves
-from .._devices.shards import gathered, is_sharded, sharded_like
+from .._devices.shards import is_sharded
 from . import ranks
-from .replica import Replica, parameters_of
+from .intake import Intake, cut
+from .portable import Held, Slot
+from .replica import Replica, place_state
 
 
 class ShardedReplica(Replica):
     """FSDP2. Its state has whole tensors, so any peer can take it."""
-
-    def state(self) -> dict[str, Any]:
-        return dict(map_leaves(gathered, super().state()))
-
-    def _load_optimizer(self, optimizer: Any, saved: dict[str, Any]) -> None:
-        for number, p in enumerate(parameters_of(optimizer)):
-            state = saved["state"].get(number, {})
-            for name in sorted(state):
-                if p.dim() and getattr(state[name], "shape", None) == p.shape:
-                    state[name] = sharded_like(p, state[name])
-        super()._load_optimizer(optimizer, saved)
 
 
 class MasterReplica(Replica):
@@ -44,13 +35,35 @@ class MasterReplica(Replica):
         return type(optimizer).__name__
 
     def _optimizer_state(self, optimizer: Any) -> Any:
-        saved = zero.saved_as(optimizer)
-        state = map_leaves(lambda leaf: leaf.cpu() if isinstance(leaf, torch.Tensor) else leaf, saved.state_dict())
-        return ranks.gather(state) if isinstance(saved, zero.MasterPartition) else state
+        state = self._own_state(optimizer)
+        if not isinstance(zero.saved_as(optimizer), zero.MasterPartition):
+            return state
+        states = ranks.gather(_held(state, with_values=False))
+        states[ranks.own()] = _held(state, with_values=True)
+        return states
+
+    def _own_state(self, optimizer: Any) -> Any:
+        return zero.saved_as(optimizer).state_dict()
+
+    def _place_optimizer(self, optimizer: Any, theirs: Any, intake: Intake) -> Any:
+        own = zero.saved_as(optimizer)
+        if not isinstance(own, zero.MasterPartition):
+            return place_state(own, theirs, intake)
+        state = dict(_repartition(theirs, own))
+        local = place_state(own.whole.optimizer, state.pop("local"), intake)
+        return {**intake.place(state, own.state_dict()), "local": local}
 
     def _load_optimizer(self, optimizer: Any, saved: Any) -> None:
-        own = zero.saved_as(optimizer)
-        own.load_state_dict(_repartition(saved, own) if isinstance(own, zero.MasterPartition) else saved)
+        zero.saved_as(optimizer).load_state_dict(saved)
+
+
+def _held(state: Any, with_values: bool) -> Any:
+    def hold(leaf: Any) -> Any:
+        if not isinstance(leaf, torch.Tensor):
+            return leaf
+        return Held(ranks.own(), leaf.dtype, tuple(leaf.shape), leaf if with_values else None)
+
+    return map_leaves(hold, state)
 
 
 def _repartition(states: list[Any], own: zero.MasterPartition) -> Any:
@@ -58,19 +71,18 @@ def _repartition(states: list[Any], own: zero.MasterPartition) -> Any:
     if len(states) == ranks.count():
         return states[ranks.own()]
 
-    def cut(parts: list[Any], group: int) -> Any:
-        if not isinstance(parts[0], torch.Tensor) or parts[0].dim() == 0:
+    def own_range(parts: list[Any], group: int) -> Any:
+        if not isinstance(parts[0], Slot) or not parts[0].shape:
             return parts[0]
-        if not parts[0].is_floating_point():  # its blocks begin anew at each rank
+        if not parts[0].dtype.is_floating_point:  # its blocks begin anew at each rank
             raise ValueError(f"it is quantised, and divided among {len(states)} ranks")
         size = own.pairs()[group][1].numel()
-        values = torch.cat(parts)[ranks.own() * size :][:size]
-        return torch.nn.functional.pad(values, (0, size - len(values)))
+        return cut(parts, ranks.own() * size, size)
 
     first, moments = states[0], [state["local"]["state"] for state in states]
-    masters = [cut(list(parts), group) for group, parts in enumerate(zip(*(state["masters"] for state in states)))]
+    masters = [own_range(list(parts), i) for i, parts in enumerate(zip(*(state["masters"] for state in states)))]
     local = {
-        group: {name: cut([each[group][name] for each in moments], group) for name in names}
+        group: {name: own_range([each[group][name] for each in moments], group) for name in names}
         for group, names in moments[0].items()
     }
     place = {"rank": (ranks.own(), ranks.count()), "masters": masters, "local": {**first["local"], "state": local}}

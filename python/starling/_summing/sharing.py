@@ -15,13 +15,13 @@ from .._devices.processor import processor
 from .._devices.transfers import wait_for
 from .._session import verification
 from ..mesh import Mesh
-from . import codes, portable, ranks, sharded
+from . import codes, ranks, sharded, transfer
 from .channel import Channel
 from .comparison import Comparison, Unshared
 from .holders import Holders, holders_of, is_only_fsdp
 from .instruction import Action, Instruction
 from .order import Order
-from .replica import Replica
+from .replica import HalfLoaded, Replica
 from .standing import Standing, State
 from .step import Batch, SharedStep, Step
 from .upload import Upload
@@ -315,12 +315,17 @@ class Sharing:
         return {"batch": {**batch, "cannot_skip": True} if self._session.clock.lacks_total else batch}
 
     def _pass_state(self, answer: Instruction) -> None:
+        if self._upload is None:
+            return
         try:
-            if answer.give and self._upload:
-                self._upload.channel.tell("give", portable.encode(self.replica.state()))
+            if answer.give:
+                transfer.give(self.replica, self._upload.channel)
             elif answer.action is Action.LOAD:
-                self.replica.load(portable.decode(answer.state))
+                transfer.take(self.replica, answer.state, self._upload.channel.wires)
                 self._session.watch.mark()
+        except HalfLoaded:
+            self._mesh.connection.drop()  # or else the agent would save this state
+            raise
         except Exception as error:  # noqa: BLE001 (each optimizer has its own)
             self.decline(f"the optimizer's state cannot pass between peers, because {str(error)[:200]}")
             self._standing.diverge()

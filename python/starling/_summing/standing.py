@@ -55,6 +55,7 @@ class Standing:
     def copy_for(self, step: int) -> Instruction | None:
         """Return that instruction, if it applies to a step of the run."""
         if self._copy and self._copy.head.step <= step:
+            self._copy.state.release()
             self._copy = None
         return self._copy
 

@@ -4,6 +4,7 @@ import os
 import pathlib
 import sys
 import time
+from functools import partial
 
 os.environ["DS_ACCELERATOR"] = "cpu"
 
@@ -18,6 +19,7 @@ from mesh import PATIENCE
 from rank_forks import at_ranks, everywhere
 from starling._averaging import masters
 from starling.huggingface import MeshCallback
+from states import Peer
 from test_huggingface import QUIET, ROWS, Model
 from torch import nn
 from transformers import Trainer, TrainerCallback, TrainingArguments
@@ -335,3 +337,23 @@ def test_what_cannot_follow_is_refused(tmp_path, monkeypatch, case, message):
     with agent(tmp_path, *([] if case in ("zero3", "experts") else [talk])) as at:
         monkeypatch.setenv("STARLING_SOCKET", at)
         at_ranks(1, script)
+
+
+@pytest.mark.parametrize(
+    ("options", "ranks"), [("zero2 bf16", (2, 2)), ("zero1 bf16 groups", (2, 3)), ("fused fp16", (1, 2))]
+)
+def test_a_state_passes_between_groups_of_any_size(options, ranks):
+    def script(seed, state, _):
+        engine = engine_of(options, network(seed), torch.optim.Adam)
+        for sign in (1, 3, -1)[: 3 - 3 * seed]:
+            move(engine, sign)
+        peer = Peer(engine.module, engine.optimizer)
+        if state:
+            peer.take(state)
+        given = peer.give()
+        move(engine, 2)
+        return given, values(engine.module)
+
+    (state, expected), *_ = at_ranks(ranks[0], partial(script, 0, None))
+    for _, weights in at_ranks(ranks[1], partial(script, 1, state)):
+        assert weights.equal(expected)

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import time
+from functools import partial
 
 import device
 import numpy as np
@@ -17,8 +18,10 @@ from starling import group
 from starling._checks.watch import local
 from starling._distributed.checks import combine
 from starling._distributed.local import Holdings
+from starling._summing.ranks import from_first, gather
 from starling.group import COMPARED_STEPS
 from starling.pytorch import Module
+from states import Peer
 from torch import distributed, nn
 from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import CPUOffloadPolicy, fully_shard
@@ -169,6 +172,41 @@ def test_objects_are_gathered_on_the_device_of_the_model():
         return seen, selection.index
 
     assert at_ranks(2, script, NAME) == [({0}, 3)] * 2
+
+
+def test_the_collectives_of_shared_steps_use_the_device_of_the_model():
+    def script(_):
+        model, seen, convert = network("replicas", 1), [], distributed.distributed_c10d._object_to_tensor
+        selection.index = 3
+        starling.session(model)
+        distributed.distributed_c10d._object_to_tensor = lambda *given: seen.append(selection.index) or convert(*given)
+        gather(from_first(int))
+        return seen
+
+    assert at_ranks(2, script, NAME) == [[0, 0], [0]]
+
+
+def test_a_state_stays_in_the_tensors_on_the_device():
+    def peer_with(value):
+        model = network("replicas", 2)
+        optimizer = torch.optim.Adam(model.parameters(), foreach=False)
+        for p in model.parameters():
+            p.grad = torch.full_like(p, value)
+        if value:
+            optimizer.step()
+        return Peer(model, optimizer)
+
+    def script(_):
+        state = from_first(partial(bytes, peer_with(1).give()))
+        fresh, trained = peer_with(0), peer_with(-2)
+        before = [each["exp_avg"] for each in trained.optimizer.state.values()]
+        for peer in fresh, trained:
+            peer.take(state)
+            moments = [each["exp_avg"] for each in peer.optimizer.state.values()]
+            assert len(moments) == 4 and all(t.device.type == "gpu" and t.cpu().eq(0.1).all() for t in moments)
+        return all(a is b for a, b in zip(before, moments))
+
+    assert at_ranks(2, script, NAME) == [True] * 2
 
 
 def test_the_thread_of_a_rank_uses_the_stream_of_the_script(tmp_path):

@@ -1,0 +1,77 @@
+"""Passes a replica's state between its ranks and the agent, a piece of a tensor at a time.
+
+The agent hands over only a state that has arrived whole. Rank 0 reads all of that to the host before it changes any
+tensor, so an agent that ends meanwhile leaves the replica as it was.
+"""
+
+from __future__ import annotations
+
+import signal
+import threading
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+from .._devices.shards import gathered, is_sharded
+from . import portable
+from .channel import Channel
+from .instruction import Parcel
+from .intake import Intake
+from .portable import Held
+from .replica import Replica
+from .wires import Wires
+
+
+def give(replica: Replica, channel: Channel) -> None:
+    """Send the state to the agent, if that is still there. This is a collective."""
+    state, wires = replica.state(), channel.wires
+    if wires.rank:
+        for tensor in portable.describe(state)[1]:
+            _contribute(wires, tensor)
+        return
+    stream = portable.encode(state, partial(_collect, wires))
+    channel.tell("give", stream)
+    stream.drain()  # the other ranks do not know that the agent is gone
+
+
+def _collect(wires: Wires, tensor: Any) -> Iterable[Any]:
+    """Return the bytes of a tensor at rank 0."""
+    if isinstance(tensor, Held):
+        return wires.receive(tensor.rank, portable.size_of(tensor)) if tensor.rank else portable.bytes_of(tensor.values)
+    return portable.bytes_of(_whole(wires, tensor) if is_sharded(tensor) else tensor)
+
+
+def _contribute(wires: Wires, tensor: Any) -> None:
+    """Do the part of another rank in _collect."""
+    if isinstance(tensor, Held) and tensor.rank == wires.rank:
+        wires.send(portable.bytes_of(tensor.values))
+    elif is_sharded(tensor):
+        _whole(wires, tensor)
+
+
+def _whole(wires: Wires, tensor: Any) -> Any:
+    wires.await_first(lambda: None)  # rank 0 may still be writing the last tensor to the agent
+    return gathered(tensor)
+
+
+def take(replica: Replica, parcel: Parcel, wires: Wires) -> None:
+    """Load a state, as Replica.load describes. This is a collective."""
+    with _deferring_signals(), wires.reading(parcel.data) as read:
+        replica.load(portable.decode(read, parcel.size), Intake(read))
+
+
+@contextmanager
+def _deferring_signals() -> Iterator[None]:
+    """Run the script's handlers afterwards. They may save the model, or raise an error on which Starling does."""
+    is_main = threading.current_thread() is threading.main_thread()
+    numbers = [n for n in signal.valid_signals() if is_main and callable(signal.getsignal(n))]
+    received: list[int] = []
+    handlers = {n: signal.signal(n, lambda number, _: received.append(number)) for n in numbers}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        for each in received:
+            signal.raise_signal(each)
