@@ -16,7 +16,8 @@ import (
 //	   |  +-----> fetching -------+  |
 //	   +-----------+    ^------------+
 //
-// With Config.Buffers, it passes through completing before it holds a neighbour's record (buffers.go).
+// With Config.Buffers, it passes through completing before it holds a neighbour's record (buffers.go). Any state may
+// lead to abandoned.
 //
 // A peer reports only a record whose model it can serve, so no record outlives the last peer that holds its model.
 type agreement struct {

@@ -17,6 +17,7 @@
 //
 // The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose position
 // travels with the model (position.go), and whose peers agree on one final model before they end (agreement.go).
+// A peer that shares batches and falls short of the total fetches that model before it stops (prefetch.go).
 package lifecycle
 
 import (
