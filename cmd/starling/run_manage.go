@@ -130,14 +130,16 @@ func newRunAdd() *cobra.Command {
 func newRunStop() *cobra.Command {
 	return withRun(&cobra.Command{
 		Use: "stop", Short: "stop this folder's run on all hosts", Args: arguments(0, 0),
-		Long:    "Stops every peer and waits until it has saved a checkpoint. The command that\nstarted the run resumes it.",
+		Long: "Stops every peer, waits until it has saved a checkpoint, and fetches the files\n" +
+			"that the script has written. The command that started the run resumes it.",
 		Example: "  starling run stop",
 	}, func(ctx context.Context, l launched, _ []string) error { return l.stop(ctx) })
 }
 
 func (l launched) stop(ctx context.Context) error {
 	l.Say("stopping", "run %s; each peer saves a checkpoint first", l.run.Name)
-	if err := l.Stop(ctx, l.run); err != nil {
+	views, err := l.Stop(ctx, l.run)
+	if l.returnInterim(ctx, views); err != nil {
 		return err
 	}
 	l.Say("stopped", "%s", resumeAdvice(l.run))
@@ -171,8 +173,9 @@ func newRunClean() *cobra.Command {
 func newRunFetch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fetch [PEER]", Short: "copy the model of this folder's run to this machine", Args: arguments(0, 1),
-		Long: "Exports the final model with the script's files, or the newest checkpoint of an\n" +
-			"unfinished run. With --file it copies only that file, to .starling/files.",
+		Long: "Exports the final model, or the newest checkpoint of an unfinished run. Unless\n" +
+			"the run is still training, it also fetches the script's files. With --file it\n" +
+			"copies only that file, to .starling/files.",
 		Example: "  starling run fetch --output tuned/\n  starling run fetch gpu2 --file results.csv",
 	}
 	output := cmd.Flags().StringP("output", "o", "", "`FILE` or DIR/ for the model, as for starling model export")

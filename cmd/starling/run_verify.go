@@ -124,7 +124,8 @@ func (v verifier) records(ctx context.Context, s launcher.Settings) ([]verificat
 	})
 	switch {
 	case isComplete():
-		return records, v.Stop(ctx, run)
+		_, err = v.Stop(ctx, run)
+		return records, err
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case failure != nil:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -69,6 +70,9 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 		}
 	})
 	board.end(views)
+	if errors.Is(err, launcher.ErrFailed) || errors.Is(err, launcher.ErrStopped) {
+		l.returnInterim(ctx, views)
+	}
 	switch {
 	case errors.Is(err, launcher.ErrFailed):
 		return exit{exitcode.Worker, errors.New(printable(err.Error()))}
@@ -89,10 +93,19 @@ func (l launched) deliver(ctx context.Context, views []launcher.View, want launc
 	return err
 }
 
-func resumeAdvice(run *launcher.Run) string {
-	advice := "the command that started the run resumes it"
-	if run.DeclaresLoss() {
-		advice = "a run with --loss cannot resume: --fresh begins anew"
+// returnInterim fetches the files of a run that has stopped or failed. A failure must not hide why the run has ended.
+func (l launched) returnInterim(ctx context.Context, views []launcher.View) {
+	if l.export.Base != "" { // only the model of this run is wanted
+		return
 	}
-	return advice + ", and " + hint.Command("run", "fetch") + " exports its checkpoint"
+	if err := l.ReturnInterim(ctx, l.run, views); err != nil {
+		l.Say("warning", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+}
+
+func resumeAdvice(run *launcher.Run) string {
+	if run.DeclaresLoss() {
+		return launcher.ContinueAdvice
+	}
+	return "the command that started the run resumes it, and " + hint.Command("run", "fetch") + " exports its checkpoint"
 }

@@ -22,7 +22,8 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// selectFiles lists the project without the models that the run has exported. It returns nil if no peer gets a copy.
+// selectFiles lists the project without the run's exported models and interim files. It returns nil if no peer gets a
+// copy.
 func (l *Launcher) selectFiles(ctx context.Context, r *Run) (*project.List, error) {
 	if !slices.ContainsFunc(r.Peers, func(p Peer) bool { return p.Folder == "" }) {
 		return nil, nil
@@ -31,12 +32,16 @@ func (l *Launcher) selectFiles(ctx context.Context, r *Run) (*project.List, erro
 		return nil, fmt.Errorf("%s is your home directory, whose private files would go to the hosts: move the script "+
 			"to a folder of its own, and run the command there", l.Root)
 	}
-	files, err := project.Select(ctx, l.Root, r.MaxSize, l.relative(r.Written))
+	var interim []string
+	for _, f := range l.interimFiles(r) {
+		interim = append(interim, f.Path)
+	}
+	files, err := project.Select(ctx, l.Root, r.MaxSize, l.relative(r.Written), interim...)
 	if err == nil {
 		return files, nil
 	}
 	if produced := l.relative(r.Written, r.Produced); len(produced) > 0 {
-		return project.Select(ctx, l.Root, r.MaxSize, produced)
+		return project.Select(ctx, l.Root, r.MaxSize, produced, interim...)
 	}
 	return files, err
 }
@@ -76,9 +81,13 @@ func (s *startup) planCopies(ctx context.Context) (err error) {
 	}
 	s.elsewhere = s.layOut(0)
 	s.here = s.layOut(s.roomForIgnored())
+	interim := s.interimFiles(s.run)
+	s.elsewhere.files = append(s.elsewhere.files, interim...)
+	s.here.files = append(s.here.files, interim...)
 	s.inputs.UnseenElsewhere = s.elsewhere.unseen
 	s.inputs.UnseenHere = s.here.unseen
 	s.describeCopies()
+	s.describeInterim(interim)
 	return nil
 }
 

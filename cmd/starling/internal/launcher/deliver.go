@@ -6,27 +6,38 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/delivery"
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // ErrAfterTraining is wrapped by the error of Deliver if the script has failed after its last step.
 var ErrAfterTraining = errors.New("the script has failed after its training, and was not started again")
 
 // Deliver is the stage Delivering. It fetches the script's files and the model, and the run is Done once both are here.
-// For an unfinished run, some of its peers or an average, it fetches only the model.
+// For an unfinished run it fetches the interim files and a checkpoint, and for some peers or an average only the model.
 func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wanted) error {
 	if err := cmp.Or(l.checkOutput(want.Output), l.completeDelivery(ctx)); err != nil {
 		return err
 	}
 	finished := succeeded(views)
-	if len(finished) == 0 || len(views) < len(r.Peers) || want.Average != "" {
+	if len(views) < len(r.Peers) || want.Average != "" {
 		return l.Fetch(ctx, r, views, want)
 	}
+	if r.HasInterim { // the user may have deleted some of those files, or a better host may be back
+		if err := l.update(r, func(r *Run) { r.HasInterim = false }); err != nil {
+			return err
+		}
+	}
+	if len(finished) == 0 {
+		return errors.Join(l.ReturnInterim(ctx, r, views), l.Fetch(ctx, r, views, want))
+	}
 	from := finished[0]
-	files := func() error { return l.returnFiles(ctx, r, views) }
+	needsNewRun := from.Error != "" && from.Saved.Steps > 0 && r.DeclaresLoss()
+	files := func() error { return l.returnFiles(ctx, r, views, finished, needsNewRun) }
 	model := func() error { return l.Fetch(ctx, r, views, want) }
 	steps := []func() error{files, model} // the model takes a name that the files have left free
 	var outcome error
@@ -40,8 +51,11 @@ func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wante
 		steps = []func() error{model, files}
 	}
 	if outcome == nil && from.Error != "" {
-		outcome = fmt.Errorf("%w; --resume runs a corrected one without training; the last lines of %s:\n%s",
-			ErrAfterTraining, from.Peer.Name, from.Error)
+		advice := "--resume runs a corrected one without training"
+		if needsNewRun {
+			advice = ContinueAdvice
+		}
+		outcome = fmt.Errorf("%w; %s; the last lines of %s:\n%s", ErrAfterTraining, advice, from.Peer.Name, from.Error)
 	}
 	err := l.beginDelivery(r)
 	for _, step := range steps {
@@ -88,9 +102,9 @@ func (v View) returnKey() string {
 	return fmt.Sprint(v.Peer.Name, "/", v.Saved.Training)
 }
 
-// returnFiles delivers the files of the best script that has succeeded.
-func (l *Launcher) returnFiles(ctx context.Context, r *Run, views []View) error {
-	if from := succeeded(views)[0].Peer; from.Folder != "" {
+// returnFiles delivers the files of the first of the ranked peers, and what the others add to them.
+func (l *Launcher) returnFiles(ctx context.Context, r *Run, views, ranked []View, isInterim bool) error {
+	if from := ranked[0].Peer; from.Folder != "" {
 		l.Say("files", "those of the script are in %s on %s", from.Folder, from.Name)
 		return nil
 	}
@@ -102,7 +116,10 @@ func (l *Launcher) returnFiles(ctx context.Context, r *Run, views []View) error 
 	if err := l.applyJournal(r); err != nil { // of another command, which has ended meanwhile
 		return err
 	}
-	if err := l.commitFiles(ctx, r, views); err != nil {
+	if isInterim && r.HasInterim {
+		return nil
+	}
+	if err := l.commitFiles(ctx, r, views, ranked, isInterim); err != nil {
 		return fmt.Errorf("%w\nthe script's files stay on the hosts, and none here has changed: %s continues",
 			err, hint.Command("run", "fetch"))
 	}
@@ -110,35 +127,51 @@ func (l *Launcher) returnFiles(ctx context.Context, r *Run, views []View) error 
 }
 
 // commitFiles downloads the script's files, and commits their journal.
-func (l *Launcher) commitFiles(ctx context.Context, r *Run, views []View) error {
-	finished := succeeded(views)
-	from := finished[0]
-	sources := l.sources(ctx, r, views)
+func (l *Launcher) commitFiles(ctx context.Context, r *Run, views, ranked []View, isInterim bool) error {
+	sources := l.sources(ctx, r, views, ranked)
 	items, err := l.listResults(ctx, r, sources)
 	if err != nil {
 		return err
 	}
 	in := l.storedInputs(r)
-	steps, hasReturned := r.Returned[from.returnKey()]
-	isUntrained := hasReturned && from.Saved.Steps <= steps
-	wasDelivered := r.Stage == Done && len(r.Returned) > 0
-	t, err := delivery.Begin(delivery.Folder{Root: l.Root, Run: r.Name, Links: in.Links}, delivery.Rules{
-		Began: r.Began, Produced: r.Produced, Unseen: in.unseenBy(from.Peer), MaxFile: r.MaxReturn,
-		Exported: r.Written, KeepsExported: r.Output != "", AddsOnly: isUntrained || wasDelivered,
-	}, items)
+	folder := delivery.Folder{Root: l.Root, Run: r.Name, Links: in.Links}
+	t, err := delivery.Begin(folder, r.rules(ranked[0], in, isInterim), items)
 	if err != nil {
 		return l.unwritable(err)
+	}
+	if size := t.Bytes(); isInterim && size >= noticeableCopy {
+		l.Say("copying", "the script's files (%s) from %s; Ctrl-C skips that, and %s continues", checkpoint.Size(size),
+			ranked[0].Peer.Name, hint.Command("run", "fetch"))
 	}
 	for _, v := range sources {
 		if err := l.with(ctx, r, v.Peer, func(s *session) error { return t.Download(v.Peer.Name, s.Client) }); err != nil {
 			return l.unwritable(err)
 		}
 	}
+	if isInterim { // the final results replace these files, even without a further step
+		return t.Commit(r.Returned)
+	}
 	returned := map[string]uint64{}
-	for _, v := range finished {
+	for _, v := range ranked {
 		returned[v.returnKey()] = v.Saved.Steps
 	}
 	return t.Commit(returned)
+}
+
+// rules returns the rules for a delivery from a peer.
+func (r *Run) rules(from View, in inputs, isInterim bool) delivery.Rules {
+	steps, hasReturned := r.Returned[from.returnKey()]
+	isUntrained := hasReturned && from.Saved.Steps <= steps
+	wasDelivered := r.Stage == Done && len(r.Returned) > 0
+	rules := delivery.Rules{
+		Began: r.Began, Produced: r.Produced, Unseen: in.unseenBy(from.Peer), MaxFile: r.MaxReturn,
+		Exported: r.Written, KeepsExported: r.Output != "", AddsOnly: isUntrained || wasDelivered,
+		Interim: r.Interim, IsInterim: isInterim, Continues: isInterim && r.DeclaresLoss(),
+	}
+	if rules.Continues { // all peers of the next run need the same checkpoint, whatever its size
+		rules.MaxFile = math.MaxInt64
+	}
+	return rules
 }
 
 // completeDelivery waits for another command's delivery, and completes one that was interrupted after its commit.
@@ -168,14 +201,17 @@ func (l *Launcher) applyJournal(r *Run) error {
 	l.reportFiles(j)
 	produced := map[string]string{}
 	maps.Copy(produced, r.Produced)
-	for _, fate := range []delivery.Fate{delivery.Stored, delivery.Replaced, delivery.Deleted} {
+	for _, fate := range []delivery.Fate{delivery.Stored, delivery.Replaced, delivery.Deleted, delivery.Superseded} {
 		for _, name := range j.Report.Paths[fate] {
 			produced[name] = l.stamp(name)
 		}
 	}
+	interim := l.interimAfter(r, j)
 	if err := l.update(r, func(r *Run) {
 		r.Produced = produced
 		r.Returned = j.Memo
+		r.Interim = interim
+		r.HasInterim = j.IsInterim
 		r.noteLeft(j.Report.Left)
 	}); err != nil {
 		return err

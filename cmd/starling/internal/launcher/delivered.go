@@ -26,6 +26,7 @@ var fates = []struct {
 	{delivery.Replaced, "note", "the files that were replaced are in BACKUPS"},
 	{delivery.Deleted, "note", "the files that the script has deleted are in BACKUPS"},
 	{delivery.Earlier, "note", "the files from before a restart, or of a peer that has left, are"},
+	{delivery.Doubtful, "warning", "files that only a peer with a full disk has written may be incomplete, and are"},
 	{delivery.Untrained, "warning", "a start without any training replaces no result, so its files are"},
 	{delivery.ReplacedUnseen, "warning", "ignored files that the script could not read were replaced, and are in BACKUPS"},
 	{delivery.Stale, "warning", "ignored files from before this run stay among its results"},
@@ -42,7 +43,15 @@ var fates = []struct {
 func (l *Launcher) reportFiles(j *delivery.Journal) {
 	report := j.Report
 	if stored := report.Paths[delivery.Stored]; len(stored) > 0 {
-		l.Say("files", "%s (%s), from %s", abridge(tops(stored)), checkpoint.Size(report.Bytes), abridge(report.Peers))
+		text := fmt.Sprintf("%s (%s), from %s", abridge(tops(stored)), checkpoint.Size(report.Bytes), abridge(report.Peers))
+		if j.IsInterim {
+			text += ", from before the end of the run"
+		}
+		l.Say("files", "%s", text)
+	}
+	if superseded := report.Paths[delivery.Superseded]; len(superseded) > 0 {
+		l.Say("note", "the outdated files from before the end of the run are in %s: %s", delivery.BackupDir,
+			abridge(tops(superseded)))
 	}
 	var whole strings.Builder
 	isAbridged := len(report.Left) > maxNamed

@@ -125,7 +125,7 @@ func (l *Launcher) export(
 }
 
 // lacksRoom matches the system's words for a full disk in the error of a host.
-var lacksRoom = regexp.MustCompile(`no space left|quota exceeded`)
+var lacksRoom = regexp.MustCompile(`(?i)no space left|quota exceeded`)
 
 // hostLacksRoom tells a host's full disk, whose error arrives as text, from that of this machine.
 func hostLacksRoom(err error) bool {
@@ -189,6 +189,8 @@ func caveat(v, from View, peers int) string {
 		return ""
 	case v.Phase != host.Finished:
 		return name + " has not finished, so the run has ended without it"
+	case v.lacksRoom() && !from.lacksRoom():
+		return fmt.Sprintf("the disk of %s is full, so the results are those of %s", name, from.Peer.Name)
 	case v.Error != "" && from.Error == "":
 		return fmt.Sprintf("the script of %s has failed after its training, which the result does not depend on: %s "+
 			"prints the error", name, hint.Command("run", "logs", name))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -125,7 +126,8 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 		case mutualRefusal(r, views) != nil:
 			cancel()
 			watchers.Wait()
-			return views, errors.Join(mutualRefusal(r, views), l.Stop(ctx, r))
+			_, err := l.Stop(ctx, r)
+			return views, errors.Join(mutualRefusal(r, views), err)
 		default:
 			f.waiting.update(views, stopped)
 			if f.waiting.over() && f.waiting.holdup != beginning {
@@ -204,7 +206,7 @@ func failedAtStart(views []View) bool {
 
 // abandon stops a run that has failed at its start. It returns nil if a script has files to deliver.
 func (f *follower) abandon(ctx context.Context, r *Run, views []View) error {
-	err := f.Stop(ctx, r)
+	_, err := f.Stop(ctx, r)
 	if slices.ContainsFunc(views, func(v View) bool { return v.Unattached }) {
 		copy(views, f.Survey(ctx, r, r.Peers))
 		return err
@@ -277,7 +279,7 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		return f.leaveRunning(fmt.Sprintf("no peer has finished a step for %s", longLimit),
 			"if the script hangs, stop the run and set worker.timeout")
 	case count(views, host.Failed) > 0 && r.DeclaresLoss():
-		return fmt.Errorf("%w\na run with --loss cannot resume: --fresh begins anew", Failure(views))
+		return fmt.Errorf("%w\n%s", Failure(views), ContinueAdvice)
 	case count(views, host.Failed) > 0:
 		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", Failure(views),
 			hint.Command("run", "fetch"))
@@ -333,15 +335,25 @@ func (f *follower) stopRemaining(ctx context.Context, r *Run, views []View) {
 	})
 }
 
+// scriptFailed begins the error of an agent whose script has failed.
+const scriptFailed = "the training script failed"
+
 // Failure gives the reasons of the failed peers. It gives the output of only one, because scripts tend to fail alike.
+// That is the most trained of those whose scripts have failed, since the others may have failed for lack of it.
 func Failure(views []View) error {
 	var names []string
-	var first View
-	for _, v := range slices.Backward(views) {
-		if v.Phase == host.Failed {
-			names, first = slices.Insert(names, 0, v.Peer.Name), v
+	var shown View
+	hasScriptFailed := func(v View) bool { return strings.Contains(v.Error, scriptFailed) }
+	for _, v := range views {
+		if v.Phase != host.Failed {
+			continue
 		}
+		isBetter := cmp.Or(prefer(hasScriptFailed(v), hasScriptFailed(shown)), shown.Saved.Compare(v.Saved)) < 0
+		if len(names) == 0 || isBetter {
+			shown = v
+		}
+		names = append(names, v.Peer.Name)
 	}
-	return fmt.Errorf("%w; failed: %s\n%s: %s\n%s prints all its output", ErrFailed, abridge(names), first.Peer.Name,
-		first.Error, hint.Command("run", "logs", first.Peer.Name))
+	return fmt.Errorf("%w; failed: %s\n%s: %s\n%s prints all its output", ErrFailed, abridge(names), shown.Peer.Name,
+		shown.Error, hint.Command("run", "logs", shown.Peer.Name))
 }

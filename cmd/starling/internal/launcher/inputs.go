@@ -134,7 +134,8 @@ func (l *Launcher) changedInputs(ctx context.Context, r *Run, settings Settings)
 	if then.Run == "" {
 		return nil, nil
 	}
-	files, err := l.selectFiles(ctx, &Run{Settings: settings, Written: r.Written, Produced: r.Produced})
+	next := &Run{Settings: settings, Written: r.Written, Produced: r.Produced, Interim: r.Interim}
+	files, err := l.selectFiles(ctx, next)
 	if err != nil {
 		return nil, err
 	}

@@ -134,6 +134,8 @@ func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err e
 		r.Written, r.Final, r.Peers = stored.Written, stored.Final, stored.Peers
 		r.Produced = stored.Produced
 		r.Returned = stored.Returned
+		r.Interim = stored.Interim
+		r.HasInterim = stored.HasInterim
 		r.WrittenStep = stored.WrittenStep
 	}
 	return unlock, nil

@@ -30,6 +30,9 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	r := l.newRun(settings)
 	l.inherit(r, l.next())
 	l.inherit(r, last)
+	if last != nil && last.DeclaresLoss() {
+		r.Interim = l.existing(slices.Collect(maps.Keys(last.Interim))) // the user may have put another checkpoint there
+	}
 	if last == nil || intent == Fresh {
 		return r, r.checkStart()
 	}
@@ -55,6 +58,9 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	case len(missing) == len(last.Peers):
 		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: --resume moves it to these; %s",
 			last.Name, last.Peers[0].Name, fresh)
+	case !sameCommand && last.DeclaresLoss():
+		return nil, fmt.Errorf("run %s has not ended, and has another command: with --loss it cannot resume, so add "+
+			"--fresh, and the script finds the files that it has saved", last.Name)
 	case !sameCommand:
 		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+
 			"one; %s", last.Name, strings.TrimPrefix(hint.WithScript("", last.Command), " -- "), fresh)
@@ -122,6 +128,7 @@ func (r *Run) resume(last *Run) {
 	r.Written = last.Written
 	r.WrittenStep = last.WrittenStep
 	r.Returned = last.Returned
+	r.Interim = last.Interim
 	maps.Copy(r.Produced, last.Produced) // also those that the user has edited since
 	for i, p := range r.Peers {
 		if at := last.find(p); at >= 0 {

@@ -106,6 +106,11 @@ type Run struct {
 	// Produced has the stamps of the files that have come back from the project's runs, and of earlier runs' exports.
 	// A file that this run has deleted has an empty one.
 	Produced map[string]string `json:"produced,omitempty"`
+	// Interim has the stamps of the files and folders that have come back before the run's end; see
+	// delivery.InterimStamp. A new run takes them over from one with --loss, whose script continues from them.
+	Interim map[string]string `json:"interim,omitempty"`
+	// HasInterim says that those have come back since the last start.
+	HasInterim bool `json:"has_interim,omitempty"`
 	// Returned has the steps that a peer had saved when its files came back, by View.returnKey.
 	Returned map[string]uint64 `json:"returned,omitempty"`
 	// Left lists the results of the project's runs that only a peer's folder has.

@@ -39,7 +39,7 @@ func TestARunFollowsAMovedProjectButNotACopy(t *testing.T) {
 
 func TestAStopThatCannotBeRecordedSaysSo(t *testing.T) {
 	t.Parallel()
-	err := (&Launcher{Root: t.TempDir()}).Stop(t.Context(), &Run{})
+	_, err := (&Launcher{Root: t.TempDir()}).Stop(t.Context(), &Run{})
 	if err == nil || !strings.HasPrefix(err.Error(), "no peer was stopped") {
 		t.Errorf("got %v", err)
 	}

@@ -51,12 +51,16 @@ func compareFinished(a, b View, views []View) int {
 }
 
 // compareScripts puts the script first that has seen most of the run, and then the speaker's. Another script that has
-// failed after its training comes last: it may have missed a file that only the speaker writes.
+// failed after its training follows: it may have missed a file that only the speaker writes. One whose disk is full
+// comes last.
 func compareScripts(a, b View) int {
 	counts := func(v View) bool { return v.Error == "" || v.Role.Speaks }
-	return cmp.Or(prefer(counts(a), counts(b)), cmp.Compare(a.absence(), b.absence()),
-		prefer(a.Role.Speaks, b.Role.Speaks))
+	return cmp.Or(prefer(!a.lacksRoom(), !b.lacksRoom()), prefer(counts(a), counts(b)),
+		cmp.Compare(a.absence(), b.absence()), prefer(a.Role.Speaks, b.Role.Speaks))
 }
+
+// lacksRoom reports whether a full disk may have cut the peer's files short.
+func (v View) lacksRoom() bool { return v.DiskFull || lacksRoom.MatchString(v.Error) }
 
 // An absence says how much of a run a script has missed.
 type absence int
@@ -70,7 +74,7 @@ const (
 func (v View) absence() absence {
 	const leeway = 20 // peers that begin together may be some steps apart, but not this part of the run
 	switch {
-	case v.Attendance.From > max(v.Position/leeway, 1):
+	case v.Attendance.From > max(v.Saved.Position/leeway, 1):
 		return joinedLate
 	case v.Attendance.Restarts > 0:
 		return restarted
@@ -97,34 +101,39 @@ func sharing(views []View, v View) (names []string) {
 	return names
 }
 
-// sources returns the peers whose files come back. The first has the results. The speaker follows, because it may have
-// written more. If the first has joined late, or the speaker has not finished, so does the furthest peer that has left
-// the run.
-func (l *Launcher) sources(ctx context.Context, r *Run, views []View) []View {
-	finished := succeeded(views)
-	sources := []View{finished[0]}
-	speaker := slices.IndexFunc(finished, func(v View) bool { return v.Role.Speaks })
+// A source is a peer from which files come back.
+type source struct {
+	View
+	hasLeft bool // it has left the run before its end
+}
+
+// sources returns the peers whose files come back. The first of the ranked ones has the results. The speaker follows,
+// because it may have written more. If the first has joined late, or has finished without the speaker, so does the
+// furthest peer that has left the run.
+func (l *Launcher) sources(ctx context.Context, r *Run, views, ranked []View) []source {
+	sources := []source{{View: ranked[0]}}
+	speaker := slices.IndexFunc(ranked, func(v View) bool { return v.Role.Speaks })
 	if speaker > 0 {
-		sources = append(sources, finished[speaker])
+		sources = append(sources, source{View: ranked[speaker]})
 	}
-	lacksSpeaker := speaker < 0 && finished[0].Role.Trained
-	if finished[0].absence() == joinedLate || lacksSpeaker {
+	lacksSpeaker := speaker < 0 && ranked[0].Role.Trained
+	if ranked[0].Phase == host.Finished && (ranked[0].absence() == joinedLate || lacksSpeaker) {
 		former := slices.DeleteFunc(slices.Clone(r.Former), func(p Peer) bool {
 			return p.Endpoint.ID == "" || slices.Contains(names(r.Peers), p.Name)
 		})
 		left := doing(slices.Concat(views, l.Survey(ctx, r, former)),
 			Activity(host.Stopped), Activity(host.Failed), Activity(host.Interrupted))
-		if ranked := rank(left); len(ranked) > 0 {
-			sources = append(sources, ranked[0])
+		if left = rank(left); len(left) > 0 {
+			sources = append(sources, source{View: left[0], hasLeft: true})
 		}
 	}
-	return slices.DeleteFunc(sources, func(v View) bool { return v.Peer.Folder != "" })
+	return slices.DeleteFunc(sources, func(s source) bool { return s.Peer.Folder != "" })
 }
 
 var digits = regexp.MustCompile(`\d+`)
 
 // listResults returns what the sources deliver.
-func (l *Launcher) listResults(ctx context.Context, r *Run, sources []View) (items []delivery.Item, err error) {
+func (l *Launcher) listResults(ctx context.Context, r *Run, sources []source) (items []delivery.Item, err error) {
 	series := map[string]bool{} // the first one's paths without their numbers, since each peer saves at its own steps
 	for n, v := range sources {
 		var results []host.Result
@@ -135,7 +144,8 @@ func (l *Launcher) listResults(ctx context.Context, r *Run, sources []View) (ite
 			return nil, err
 		}
 		for _, result := range results {
-			item := delivery.Item{Result: result, Peer: v.Peer.Name, Retired: n > 0 && v.Phase != host.Finished}
+			item := delivery.Item{Result: result, Peer: v.Peer.Name, Retired: v.hasLeft}
+			item.Doubtful = n > 0 && !v.hasLeft && v.lacksRoom()
 			item.Prevails = item.Prevails && n == 0
 			wanted, key := true, digits.ReplaceAllString(item.Path, "0")
 			switch {
@@ -145,6 +155,8 @@ func (l *Launcher) listResults(ctx context.Context, r *Run, sources []View) (ite
 				series[key] = true
 			case item.Retired:
 				wanted = item.Kind == host.Written && item.Mode.IsRegular()
+			case item.Doubtful:
+				wanted = item.Kind == host.Written && item.Mode.IsRegular() && item.Size > 0 && !series[key]
 			default:
 				wanted = item.Kind == host.Written && !series[key]
 			}

@@ -24,6 +24,11 @@ func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) 
 	if err := l.completeDelivery(ctx); err != nil {
 		return nil, err
 	}
+	if intent == Fresh {
+		if err := l.returnBeforeFresh(ctx); err != nil {
+			return nil, err
+		}
+	}
 	unlock, err := l.lock()
 	if err != nil {
 		return nil, err

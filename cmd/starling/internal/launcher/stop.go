@@ -10,10 +10,11 @@ import (
 	"github.com/starling-ml/starling/internal/hint"
 )
 
-// Stop stops all peers of a run and waits until they have saved. Its error names the hosts that it could not reach.
-func (l *Launcher) Stop(ctx context.Context, r *Run) error {
+// Stop stops all peers of a run, waits until they have saved, and returns their last states. Its error names the hosts
+// that it could not reach.
+func (l *Launcher) Stop(ctx context.Context, r *Run) ([]View, error) {
 	if err := l.update(r, func(r *Run) { r.Stopped = true }); err != nil {
-		return fmt.Errorf("no peer was stopped: %w", err)
+		return nil, fmt.Errorf("no peer was stopped: %w", err)
 	}
 	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
 		r.Peers = stored.Peers // another command may have added some
@@ -21,12 +22,13 @@ func (l *Launcher) Stop(ctx context.Context, r *Run) error {
 	views, err := l.stopPeers(ctx, r, r.Peers)
 	l.backUp(ctx, r, views)
 	if err != nil {
-		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
+		return views, fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err,
+			hint.Command("run", "stop"))
 	}
 	if furthest(append(views, l.backupView(ctx, r))).Saved.Steps > 0 || len(succeeded(views)) > 0 {
-		return nil
+		return views, nil
 	}
-	return l.update(r, func(r *Run) { r.Stage = Done })
+	return views, l.update(r, func(r *Run) { r.Stage = Done })
 }
 
 // stopPeers returns the last states of the peers.
@@ -34,7 +36,7 @@ func (l *Launcher) stopPeers(ctx context.Context, r *Run, peers []Peer) ([]View,
 	views := make([]View, len(peers))
 	return views, each(peers, func(p Peer) error {
 		status, err := l.stopPeer(ctx, r, p)
-		views[slices.Index(names(peers), p.Name)] = View{Peer: p, Status: status}
+		views[slices.Index(names(peers), p.Name)] = View{Peer: p, Status: status, Seen: true, Err: err}
 		return err
 	})
 }

@@ -231,3 +231,25 @@ func TestNoResultLeavesTheProject(t *testing.T) {
 		t.Errorf("got %q, and %v outside", report.Paths, entries)
 	}
 }
+
+func TestLaterResultsSupersedeOnlyUnchangedInterimFiles(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	write(t, s.copy, "same", "1", "grown", "1", "old/state", "1", "edited", "1", "annotated", "1")
+	s.rules.Interim = map[string]string{}
+	for _, name := range append(s.expect(nil).Paths[Stored], "old") {
+		s.rules.Interim[name] = InterimStamp(s.folder.path(name))
+	}
+	write(t, s.folder.Root, "edited", "user", "annotated", "user")
+	write(t, s.copy, "grown", "12", "edited", "12")
+	must(t, errors.Join(os.RemoveAll(s.copy+"/old"), os.Remove(s.copy+"/annotated")))
+	s.expect(map[string]string{
+		"same": "1", ".starling/replaced/run/same": "",
+		"grown": "12", ".starling/replaced/run/grown": "1",
+		"edited": "user", ".starling/files/a/edited": "12",
+		"annotated": "user", ".starling/replaced/run/old/state": "1",
+	})
+	if disk.Exists(s.folder.path("old")) {
+		t.Error("the folder of a rotated checkpoint stays")
+	}
+}

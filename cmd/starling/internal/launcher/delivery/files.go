@@ -29,6 +29,16 @@ func Stamp(name string) string {
 	return stampOf(describe(info))
 }
 
+// InterimStamp is like Stamp, but that of a folder does not change with its content.
+func InterimStamp(name string) string {
+	if info, err := os.Lstat(name); err == nil && info.IsDir() {
+		return folderStamp
+	}
+	return Stamp(name)
+}
+
+const folderStamp = "folder"
+
 func stampOf(f project.File) string { return fmt.Sprint(f.Size, f.Modified, f.Mode.Type()) }
 
 func describe(info fs.FileInfo) project.File {

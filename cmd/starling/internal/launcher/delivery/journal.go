@@ -25,8 +25,9 @@ type Journal struct {
 	NewFolders []string  `json:"new_folders"`
 	Moves      []Move    `json:"moves"`
 
-	Report Report            `json:"report"`
-	Memo   map[string]uint64 `json:"memo"`
+	IsInterim bool              `json:"is_interim,omitempty"` // see Rules
+	Report    Report            `json:"report"`
+	Memo      map[string]uint64 `json:"memo"`
 }
 
 // A Removal moves a file to the backups. It is done once the path has another stamp.

@@ -33,7 +33,7 @@ type planner struct {
 // during a download. The caller gets memo back with the journal.
 func (t *Transaction) Commit(memo map[string]uint64) error {
 	p := &planner{
-		Transaction: t, journal: &Journal{Folder: t.Folder, Memo: memo},
+		Transaction: t, journal: &Journal{Folder: t.Folder, Memo: memo, IsInterim: t.IsInterim},
 		outdated: map[string]bool{}, written: map[string]bool{}, cleared: map[string]bool{}, outputs: map[string]bool{},
 		vacated: map[string]bool{}, unseen: map[string]bool{},
 	}
@@ -44,6 +44,7 @@ func (t *Transaction) Commit(memo map[string]uint64) error {
 		}
 	}
 	if !t.AddsOnly {
+		p.planInterim()
 		p.planUnseen()
 	}
 	p.journal.Report = t.report
@@ -81,11 +82,15 @@ func (p *planner) plan(i Item) error {
 		p.planFolder(i)
 	case !i.isFile():
 		return p.planLink(i)
+	case i.isHere:
+		p.noteStored(i)
 	case i.Size > p.MaxFile:
 		p.report.Left = append(p.report.Left, i)
 		if !i.isEarlier() && p.fateOf(i).replaces() { // the old version would pass for a result
 			p.vacate(i.Path, Replaced)
 		}
+	case i.Doubtful:
+		p.putAside(i, Doubtful)
 	case i.isEarlier() && !i.Prevails:
 		p.putAside(i, Earlier)
 	case !i.isEarlier() && p.outdated[i.Path]:
@@ -122,6 +127,8 @@ func (p *planner) fateOf(i Item) Fate {
 	isExported := p.Exported[i.Path] == stamp
 	wasCopied := i.Was.Path != ""
 	switch {
+	case p.Interim[i.Path] == stamp:
+		return Superseded
 	case p.AddsOnly:
 		return Untrained
 	case isExported && p.KeepsExported:
@@ -134,7 +141,7 @@ func (p *planner) fateOf(i Item) Fate {
 		return Edited
 	case wasCopied || isBelow(i.Path, p.cleared):
 		return Replaced
-	case !i.Appended && (isProduced || isBelow(i.Path, p.outputs)):
+	case !i.Appended && (isProduced || isBelow(i.Path, p.outputs) || p.Continues && !i.Early):
 		return ReplacedUnseen
 	}
 	return Unseen
@@ -153,13 +160,17 @@ func (p *planner) isOriginal(info fs.FileInfo, was project.File) bool {
 
 func (p *planner) put(i Item, fate Fate) {
 	p.journal.Moves = append(p.journal.Moves, Move{From: i.staged(), To: i.Path})
+	p.noteStored(i)
+	if fate != Stored {
+		p.report.add(fate, i.Path)
+	}
+}
+
+func (p *planner) noteStored(i Item) {
 	p.report.add(Stored, i.Path)
 	p.report.Bytes += i.Size
 	if !slices.Contains(p.report.Peers, i.Peer) {
 		p.report.Peers = append(p.report.Peers, i.Peer)
-	}
-	if fate != Stored {
-		p.report.add(fate, i.Path)
 	}
 }
 
@@ -184,9 +195,9 @@ func (p *planner) vacate(name string, fate Fate) {
 
 func (p *planner) planFolder(i Item) {
 	fate := p.fateOf(i)
-	replacesFile := fate == Replaced && i.Was.Path != "" && !i.Was.Mode.IsDir()
+	replacesFile := fate == Superseded || fate == Replaced && i.Was.Path != "" && !i.Was.Mode.IsDir()
 	if replacesFile {
-		p.vacate(i.Path, Replaced)
+		p.vacate(i.Path, fate)
 	}
 	if fate == Stored || replacesFile {
 		p.journal.NewFolders = append(p.journal.NewFolders, i.Path)
@@ -215,12 +226,31 @@ func (p *planner) planDeletion(i Item) {
 	info, err := os.Lstat(p.path(i.Path))
 	switch {
 	case err != nil || p.isBlocked(i.Path) || p.outdated[i.Path]:
+	case p.isInterim(i.Path): // see planInterim
 	case !p.isOriginal(info, i.Was):
 		p.report.add(Undeleted, i.Path)
 	case info.IsDir():
 		p.journal.OldFolders = append(p.journal.OldFolders, i.Path)
 	default:
 		p.vacate(i.Path, Deleted)
+	}
+}
+
+// planInterim removes the interim files that are no longer among the results, such as rotated checkpoints.
+func (p *planner) planInterim() {
+	unlisted := map[string]bool{} // folders that may still have them
+	for _, i := range p.report.Left {
+		unlisted[i.Path] = i.Kind == host.Crowded
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Interim)) {
+		switch {
+		case p.written[name] || p.outdated[name] || !p.isInterim(name):
+		case unlisted["."] || isBelow(name, unlisted):
+		case p.Interim[name] == folderStamp:
+			p.journal.OldFolders = append(p.journal.OldFolders, name)
+		default:
+			p.vacate(name, Superseded)
+		}
 	}
 }
 

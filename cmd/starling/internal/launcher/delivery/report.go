@@ -8,6 +8,8 @@ const (
 	Stored   Fate = "stored"   // the result has its own path
 	Replaced Fate = "replaced" // the local file has moved to the backups
 	Deleted  Fate = "deleted"  // likewise, because the script has deleted it
+	// Superseded is Replaced or Deleted for an interim file.
+	Superseded Fate = "superseded"
 )
 
 // The fates with which it may differ.
@@ -25,9 +27,10 @@ const (
 	Blocked   Fate = "blocked"   // a link, or a file of another kind, is in the way
 	Untrained Fate = "untrained" // it is from a start that has trained nothing
 	Earlier   Fate = "earlier"   // the script has replaced it after a restart
+	Doubtful  Fate = "doubtful"  // its peer's disk was full
 )
 
-func (f Fate) replaces() bool { return f == Replaced || f == ReplacedUnseen }
+func (f Fate) replaces() bool { return f == Replaced || f == Superseded || f == ReplacedUnseen }
 
 // A Report says what a delivery has done.
 type Report struct {

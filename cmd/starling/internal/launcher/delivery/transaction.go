@@ -54,6 +54,10 @@ type Rules struct {
 	Unseen        []string          // the local files and folders whose content the script's copy lacked
 	MaxFile       int64             // a larger file stays on its host
 	AddsOnly      bool              // the script has not trained since its last delivery
+
+	Interim   map[string]string // the InterimStamp of each path that has come back before the run's end
+	IsInterim bool              // so do these results
+	Continues bool              // the script continues from these results, so they replace the unseen files
 }
 
 // An Item is a result on one peer.
@@ -62,10 +66,14 @@ type Item struct {
 	Peer string `json:"peer"`
 	// Retired says that the peer has left the run before its end.
 	Retired bool `json:"retired,omitempty"`
+	// Doubtful says that the peer's disk was full, so the file may be incomplete.
+	Doubtful bool `json:"doubtful,omitempty"`
+
+	isHere bool // this version of the file has come back as an interim one, and is unchanged
 }
 
-// isEarlier reports whether the item is from before a restart.
-func (i Item) isEarlier() bool { return i.Before != "" || i.Retired }
+// isEarlier reports whether the item is from before a restart, or from a peer whose files go aside.
+func (i Item) isEarlier() bool { return i.Before != "" || i.Retired || i.Doubtful }
 
 // staged returns the path of the item's download. It differs for each version of a file.
 func (i Item) staged() string {
@@ -86,7 +94,9 @@ type Transaction struct {
 func Begin(folder Folder, rules Rules, items []Item) (*Transaction, error) {
 	t := &Transaction{Folder: folder, Rules: rules, report: Report{Paths: map[Fate][]string{}}}
 	leaves := map[string]bool{} // no path may lead through these
+	outdated := map[string]bool{}
 	for _, i := range items {
+		outdated[i.Path] = outdated[i.Path] || i.Prevails
 		leaves[i.Path] = leaves[i.Path] || i.Kind == host.Written && !i.isEarlier() && !i.Mode.IsDir()
 	}
 	for _, i := range items {
@@ -99,7 +109,10 @@ func Begin(folder Folder, rules Rules, items []Item) (*Transaction, error) {
 				t.report.add(Refused, i.Path)
 			}
 		case t.AddsOnly && t.hasDelivered(i):
+		case t.IsInterim && i.Before != "" && !i.Prevails: // it comes back at the end
 		default:
+			takesItsPath := i.Prevails || !i.isEarlier() && !outdated[i.Path]
+			i.isHere = i.isFile() && takesItsPath && t.Interim[i.Path] == stampOf(i.File) && t.isInterim(i.Path)
 			t.items = append(t.items, i)
 		}
 	}
@@ -132,12 +145,31 @@ func (t *Transaction) hasDelivered(i Item) bool {
 	return disk.Exists(t.path(i.Path)) && (!i.isFile() || !i.Prevails && t.Produced[i.Path] == stampOf(i.File))
 }
 
+// isInterim reports whether a path has an interim file or folder that nobody has changed.
+func (t *Transaction) isInterim(name string) bool {
+	return t.Interim[name] != "" && t.Interim[name] == InterimStamp(t.path(name)) && !t.isBlocked(name)
+}
+
+// Bytes returns the size of the files that the transaction downloads.
+func (t *Transaction) Bytes() (size int64) {
+	for _, i := range t.items {
+		if t.lacks(i) {
+			size += i.Size
+		}
+	}
+	return size
+}
+
+func (t *Transaction) lacks(i Item) bool {
+	return i.isFile() && !i.isHere && i.Size <= t.MaxFile && !disk.Exists(t.path(i.staged()))
+}
+
 // Download fetches the files of a peer that have not arrived yet.
 func (t *Transaction) Download(peer string, from *host.Client) error {
 	var missing []host.Result
 	var size int64
 	for _, i := range t.items {
-		if i.Peer == peer && i.isFile() && i.Size <= t.MaxFile && !disk.Exists(t.path(i.staged())) {
+		if i.Peer == peer && t.lacks(i) {
 			missing = append(missing, i.Result)
 			size += i.Size
 		}

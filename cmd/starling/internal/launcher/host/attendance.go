@@ -56,22 +56,27 @@ type Recorder struct {
 	place      Place
 	mu         sync.Mutex
 	attendance Attendance
+	stored     Attendance // differs after a write has failed, as on a full disk
 }
 
 // NewRecorder continues the record in the folder of a run.
 func NewRecorder(folder string) *Recorder {
 	place := Place{Dir: filepath.Dir(folder), Run: filepath.Base(folder)}
-	return &Recorder{place: place, attendance: place.runDir().attendance()}
+	stored := place.runDir().attendance()
+	return &Recorder{place: place, attendance: stored, stored: stored}
 }
 
 func (r *Recorder) update(change func(*Attendance)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.attendance
-	if change(&r.attendance); r.attendance == before {
+	if change(&r.attendance); r.attendance == r.stored {
 		return nil
 	}
-	return WriteJSON(r.place.runDir().path(attendanceFile), r.attendance)
+	if err := WriteJSON(r.place.runDir().path(attendanceFile), r.attendance); err != nil {
+		return err
+	}
+	r.stored = r.attendance
+	return nil
 }
 
 // Training returns the number of the current training, its name as a run of agents, and its folder of checkpoints.

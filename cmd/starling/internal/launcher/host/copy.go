@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"time"
@@ -37,17 +38,19 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	defer root.Close()
 	var before []project.File
 	_ = ReadJSON(s.place.listPath(), &before) // without the list, every file is copied
-	copied, wanted := byPath(before), byPath(files)
-	s.files, s.needed = files, []int{}
-	var size int64
-	resumes, present := s.place.runDir().record().Starts > 0, slices.Clone(files)
+	copied, resumes := byPath(before), s.place.runDir().record().Starts > 0
+	aside := filepath.Join(s.place.Dir, earlierDir, time.Now().UTC().Format("20060102-150405.000"))
+	s.files, s.needed, s.own = files, []int{}, nil
 	if resumes { // the user's files may replace some that the script has written
 		_ = Preserve(string(s.place.runDir())) // the agent tries again, and reports a failure
-	} else if err := s.place.clean(); err != nil {
+		s.keepOwn(copied)
+	} else if err := s.place.clean(aside); err != nil {
 		return nil, fmt.Errorf("move the files of the last run aside: %w", err)
 	}
+	wanted, present := byPath(slices.Concat(files, s.own)), slices.Clone(files)
+	var size int64
 	for i, f := range files {
-		if f.Mode.IsRegular() && (copied[f.Path] != f || !keeps(root, f, resumes)) {
+		if f.Path != "" && f.Mode.IsRegular() && (copied[f.Path] != f || !keeps(root, f, resumes)) {
 			s.needed, size = append(s.needed, i), size+f.Size
 			present[i].Size = -1 // so that the next plan distrusts it if this copy is interrupted
 		}
@@ -57,36 +60,69 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 			s.place.Dir, checkpoint.Size(free), checkpoint.Size(size+reserve), DiskAdvice)
 	}
 	for _, f := range slices.Backward(before) {
-		if now, ok := wanted[f.Path]; !ok || now.Mode.Type() != f.Mode.Type() || now.Link != f.Link {
+		now, ok := wanted[f.Path]
+		if !ok && resumes && s.place.isRewritten(f) { // this may be the only copy, as of a result that is too large
+			continue
+		}
+		if !ok || now.Mode.Type() != f.Mode.Type() || now.Link != f.Link {
 			_ = root.Remove(f.Path) // a folder stays if the script has written to it
 		}
 	}
-	s.borrow()
-	return s.needed, WriteJSON(s.place.listPath(), present)
+	s.borrow(aside)
+	return s.needed, s.writeList(present)
 }
 
-// borrow moves the needed files that the sibling's copy has unchanged to s.borrowed.
-func (s *server) borrow() {
-	s.borrowed = nil
-	if s.place.Sibling == "" {
-		return
+// isRewritten reports whether the script has changed a copied file.
+func (p Place) isRewritten(copied project.File) bool {
+	f, err := Describe(filepath.Join(p.Dir, copyDir), copied.Path)
+	return err == nil && !isCopyOf(f, copied)
+}
+
+// keepOwn blanks the interim files in s.files, because the copy has the script's own versions, which may be newer.
+// Their paths keep their entries in the list of copied files.
+func (s *server) keepOwn(copied map[string]project.File) {
+	for i, f := range s.files {
+		if !f.Interim {
+			continue
+		}
+		s.files[i] = project.File{}
+		if entry, ok := copied[f.Path]; ok {
+			s.own = append(s.own, entry)
+		}
 	}
-	dir := filepath.Join(s.place.Sibling, copyDir)
+}
+
+// writeList stores the list of the copied files.
+func (s *server) writeList(files []project.File) error {
+	list := slices.DeleteFunc(slices.Concat(files, s.own), func(f project.File) bool { return f.Path == "" })
+	return WriteJSON(s.place.listPath(), list)
+}
+
+// borrow moves the needed files that this host has unchanged to s.borrowed. It looks in the sibling's copy, and among
+// the results that it has just moved aside.
+func (s *server) borrow(aside string) {
+	s.borrowed = map[int]string{}
+	dirs := []string{aside}
+	if s.place.Sibling != "" {
+		dirs = append(dirs, filepath.Join(s.place.Sibling, copyDir))
+	}
 	s.needed = slices.DeleteFunc(s.needed, func(i int) bool {
-		if !filepath.IsLocal(s.files[i].Path) {
+		f := s.files[i]
+		if !filepath.IsLocal(f.Path) {
 			return false
 		}
-		theirs, err := describe(dir, filepath.Join(dir, s.files[i].Path))
-		has := err == nil && isCopyOf(theirs, s.files[i])
-		if has {
-			s.borrowed = append(s.borrowed, i)
+		for _, dir := range dirs {
+			if theirs, err := Describe(dir, f.Path); err == nil && isCopyOf(theirs, f) {
+				s.borrowed[i] = filepath.Join(dir, f.Path)
+				return true
+			}
 		}
-		return has
+		return false
 	})
 }
 
-func (s *server) writeBorrowed(root *os.Root, f project.File) error {
-	file, err := os.Open(filepath.Join(s.place.Sibling, copyDir, f.Path))
+func writeBorrowed(root *os.Root, f project.File, source string) error {
+	file, err := os.Open(source)
 	if err != nil {
 		return err
 	}
@@ -165,7 +201,13 @@ func (s *server) writeCopy(content io.Reader) error {
 	defer root.Close()
 	for i, f := range s.files {
 		_, needed := slices.BinarySearch(s.needed, i)
-		_, borrowed := slices.BinarySearch(s.borrowed, i)
+		source, borrowed := s.borrowed[i]
+		if f.Path == "" { // see keepOwn
+			continue
+		}
+		if f.Interim {
+			_ = root.MkdirAll(path.Dir(f.Path), 0o755) // it may be ignored; the write reports a failure
+		}
 		if needed || borrowed || !f.Mode.IsRegular() {
 			makeRoom(root, f)
 		}
@@ -176,7 +218,7 @@ func (s *server) writeCopy(content io.Reader) error {
 			_ = root.Remove(f.Path) // Symlink reports what remains
 			err = root.Symlink(f.Link, f.Path)
 		case borrowed:
-			err = s.writeBorrowed(root, f)
+			err = writeBorrowed(root, f, source)
 		case needed:
 			err = writeCopied(root, f, content)
 		}
@@ -184,7 +226,7 @@ func (s *server) writeCopy(content io.Reader) error {
 			return err
 		}
 	}
-	return WriteJSON(s.place.listPath(), s.files)
+	return s.writeList(s.files)
 }
 
 // makeRoom renames what the script has written if a folder replaces a file, or the reverse.

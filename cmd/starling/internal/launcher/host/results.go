@@ -53,8 +53,13 @@ func (p Place) copied() (list []project.File, ok bool) {
 	return list, ok
 }
 
-// written lists the Written results in the copy. Each folder precedes its content.
-func (p Place) written() (results []Result, err error) {
+// written lists what the script has written to the copy. Each folder precedes its content.
+func (p Place) written() ([]Result, error) {
+	return p.differences(func(f, copied project.File) bool { return !isCopyOf(f, copied) })
+}
+
+// differences returns a Written result for each file of the copy that differs, given what was copied to its path.
+func (p Place) differences(differs func(f, copied project.File) bool) (results []Result, err error) {
 	list, ok := p.copied()
 	if !ok {
 		return nil, nil
@@ -69,7 +74,7 @@ func (p Place) written() (results []Result, err error) {
 		}
 		f, err := describe(dir, full)
 		isSpecial := f.Mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0
-		if err == nil && !isSpecial && !isCopyOf(f, copied[f.Path]) {
+		if err == nil && !isSpecial && differs(f, copied[f.Path]) {
 			results = append(results, Result{File: f, Was: copied[f.Path]})
 		}
 		return err
@@ -82,6 +87,12 @@ func skip(entry fs.DirEntry) error {
 		return fs.SkipDir
 	}
 	return nil
+}
+
+// Describe returns the file at a relative path below dir.
+func Describe(dir, name string) (project.File, error) {
+	dir = filepath.Clean(dir)
+	return describe(dir, filepath.Join(dir, name))
 }
 
 // describe returns a file below dir. A link to an absolute path in dir becomes relative.
@@ -115,13 +126,12 @@ func isCopyOf(f, original project.File) bool {
 	return sameKind && (original.Size < 0 || f.Size == original.Size && sameTime)
 }
 
-// clean moves the results out of the copy. They may include large files that the user has not fetched.
-func (p Place) clean() error {
+// clean moves the results out of the copy, to aside. They may include large files that the user has not fetched.
+func (p Place) clean(aside string) error {
 	results, err := p.written()
 	if err != nil {
 		return err
 	}
-	aside := filepath.Join(p.Dir, earlierDir, time.Now().UTC().Format("20060102-150405.000"))
 	for _, r := range results {
 		to := filepath.Join(aside, r.Path)
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
@@ -151,7 +161,9 @@ func (p Place) deleted() (results []Result) {
 }
 
 func (s *server) results() ([]Result, error) {
-	results, err := s.place.written()
+	results, err := s.place.differences(func(f, copied project.File) bool {
+		return copied.Interim || !isCopyOf(f, copied) // the script has written the interim files, on another peer
+	})
 	if err != nil {
 		return nil, err
 	}

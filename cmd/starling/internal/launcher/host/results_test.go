@@ -102,3 +102,43 @@ func TestACrowdedFolderLeavesRoomForTheResults(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewPeerTakesInterimFiles(t *testing.T) {
+	t.Parallel()
+	c, place := connect(t)
+	root := t.TempDir()
+	write(t, root, "out/last", "interim")
+	f, _ := Describe(root, "out/last")
+	f.Interim = true
+	expect := func(want string) {
+		t.Helper()
+		if _, err := c.Copy(root, []project.File{f}); err != nil {
+			t.Fatal(err)
+		}
+		results, err := c.Results()
+		isResult := slices.ContainsFunc(results, func(r Result) bool { return r.Path == f.Path && r.Kind == Written })
+		if got := contents(t, c); !isResult || got != want {
+			t.Errorf("the copy has %q, and its results are %+v, %v", got, results, err)
+		}
+	}
+	expect("out/last=interim ")
+	write(t, string(place.runDir()), recordFile, `{"starts": 1}`)
+	expect("out/last=interim ")
+	write(t, filepath.Join(place.Dir, copyDir), "out/last", "newer")
+	f.Size-- // as after another stop
+	expect("out/last=newer ")
+}
+
+func TestAResumedRunKeepsAResultThatTheProjectLacks(t *testing.T) {
+	t.Parallel()
+	c, place := connect(t)
+	root := t.TempDir()
+	write(t, root, "best", "old", "unused", "old")
+	copyFolder(t, c, root)
+	write(t, string(place.runDir()), recordFile, `{"starts": 1}`)
+	write(t, filepath.Join(place.Dir, copyDir), "best", "trained")
+	copyFolder(t, c, t.TempDir())
+	if got := contents(t, c); got != "best=trained " {
+		t.Errorf("the copy has %q", got)
+	}
+}

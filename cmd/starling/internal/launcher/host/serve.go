@@ -26,7 +26,8 @@ type server struct {
 
 	files    []project.File // of the last plan
 	needed   []int          // those that the client sends
-	borrowed []int          // those that the sibling has
+	borrowed map[int]string // those that this host has, with their paths
+	own      []project.File // see keepOwn
 	roots    []string       // of the copy's packages, from the last check
 
 	id       string // of the peer, from the last listen

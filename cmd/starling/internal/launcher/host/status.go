@@ -61,7 +61,7 @@ type Status struct {
 	Ended time.Time      `json:"ended,omitzero"`
 	State *observe.State `json:"state,omitempty"` // nil unless the agent answers
 	Saved Saved          `json:"saved,omitzero"`  // zero without a checkpoint
-	Role  Role           `json:"role,omitzero"`   // of a finished peer
+	Role  Role           `json:"role,omitzero"`   // of a peer that has ended
 	// StepsLeft is positive if the peer has finished before the run's last step.
 	StepsLeft uint64 `json:"steps_left,omitempty"`
 	// AtLimit says that train.stop.time has ended the peer, so that another start would train more.
@@ -125,15 +125,18 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 		Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: saved, Starts: r.Starts, MinPeers: dir.minPeers(),
 		DiskFull: known && free < maxOutput, Attendance: dir.attendance(),
 	}
+	var result result
+	if r.Phase != Running {
+		result = dir.result()
+	}
+	status.Role = result.Role
 	switch {
 	case r.Phase == Finished:
-		result := dir.result()
 		status.StepsLeft = result.StepsLeft
 		status.AtLimit = result.Reason == string(protocol.TimeLimit)
-		status.Role = result.Role
 		status.Position = saved.Position
 	case r.Phase == Failed:
-		status.Unattached = dir.result().Reason == ReasonUnattached
+		status.Unattached = result.Reason == ReasonUnattached
 	case kept && r.Phase == Running:
 		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
 			state, err := recorded.Ask(ctx, "")

@@ -76,7 +76,7 @@ func (s *selection) addIgnored(ctx context.Context, top string) {
 		switch {
 		case !ok && entry.IsDir():
 			return fs.SkipDir
-		case !ok:
+		case !ok, !entry.IsDir() && s.omitted[name]:
 			return nil
 		case entry.IsDir() && f.Link != "": // WalkDir follows only top
 			g.IsLink = true
@@ -86,7 +86,7 @@ func (s *selection) addIgnored(ctx context.Context, top string) {
 		g.Bytes += f.Size
 		return nil
 	})
-	if len(g.Files) > 0 {
+	if g.Files = s.withoutOmittedFolders(g.Files); len(g.Files) > 0 {
 		s.Ignored = append(s.Ignored, g)
 	}
 }

@@ -41,6 +41,8 @@ type File struct {
 	Size     int64       `json:"size,omitempty"`
 	Modified int64       `json:"modified,omitempty"` // in Unix nanoseconds
 	Link     string      `json:"link,omitempty"`
+	// Interim marks what an unfinished run has returned. Only a peer that has not started yet takes it.
+	Interim bool `json:"interim,omitempty"`
 }
 
 // A List is the result of Select.
@@ -88,21 +90,41 @@ type selection struct {
 	tracked map[string]bool
 	limit   int64
 	except  []string
+	omitted map[string]bool
 }
 
 // Select lists the files below root, except those that ignore files exclude, Python environments, and the relative
-// paths in except. It fails as soon as their size exceeds limit.
-func Select(ctx context.Context, root string, limit int64, except []string) (*List, error) {
+// paths in except. It fails as soon as their size exceeds limit. It treats the omitted paths as if they did not exist,
+// except for a folder with other content.
+func Select(ctx context.Context, root string, limit int64, except []string, omitted ...string) (*List, error) {
 	root, err := filepath.EvalSymlinks(root)
 	if err != nil {
 		return nil, err
 	}
 	s := &selection{root: root, limit: limit, except: slices.Sorted(slices.Values(except)), own: gitignore.New("")}
+	s.omitted = map[string]bool{}
+	for _, name := range omitted {
+		s.omitted[name] = true
+	}
 	s.readRepository(ctx)
 	if err := s.walk(ctx, "."); err != nil {
 		return nil, err
 	}
+	s.Files = s.withoutOmittedFolders(s.Files)
 	return &s.List, nil
+}
+
+// withoutOmittedFolders removes the omitted folders that have no content in a list.
+func (s *selection) withoutOmittedFolders(files []File) (rest []File) {
+	hasContent := map[string]bool{}
+	for _, f := range slices.Backward(files) {
+		if !s.omitted[f.Path] || hasContent[f.Path] {
+			hasContent[path.Dir(f.Path)] = true
+			rest = append(rest, f)
+		}
+	}
+	slices.Reverse(rest)
+	return rest
 }
 
 // readRepository reads the ignore files above the project, if it is a part of a Git repository that Git tracks.
@@ -172,7 +194,7 @@ func (s *selection) readIgnoreFile(name, scope string) error {
 func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
 	full := filepath.Join(s.root, name)
 	switch {
-	case StaysOnItsMachine(full, isDir), s.excepts(name):
+	case StaysOnItsMachine(full, isDir), !isDir && s.omitted[name], s.excepts(name):
 		return nil
 	case s.ignores(name, isDir):
 		s.addIgnored(ctx, name)
