@@ -44,7 +44,7 @@ func TestEachConditionIsPrintedOnceAndEachCrashAlways(t *testing.T) {
 
 func TestTheAgentWarnsOfAStallAsTheLauncherExpects(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("../../../../node/internal/worker/external.go")
+	source, err := os.ReadFile("../../../../node/internal/worker/external_stall.go")
 	if err != nil || !strings.Contains(string(source), stallWarning) {
 		t.Errorf("the agent does not print %q (%v): change stallWarning too", stallWarning, err)
 	}
