@@ -255,6 +255,9 @@ func (l *loop) onTick() {
 		l.report.AdviseOnGain(job)
 	}
 	if l.external != nil {
+		if l.hub.AwaitsState() {
+			l.external.ExcuseStep()
+		}
 		text := l.external.CheckStall(l.config.Worker.Timeout.Std())
 		if text != "" {
 			l.report.WarnLimited("W104", "trainer", text)

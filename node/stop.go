@@ -242,6 +242,7 @@ func (l *loop) leaveMesh(last func()) (wait func() error) {
 // trainer's state and the estimate in the final checkpoint match.
 func (l *loop) stopWorker() {
 	l.worker.Halt()
+	l.hub.Hurry()
 	if l.external != nil {
 		l.external.BeginShutdown()
 	}

@@ -43,7 +43,13 @@ func (n *Node) openSums() {
 	}
 	n.hub = sums.New(config, dial, n.options.Log)
 	n.hub.Memory = string(n.config.Worker.Memory)
-	n.hub.Warn = func(text string) { notice.Warning.Sayf(n.options.Say, "batches", "%s", text) }
+	n.hub.Notify = func(e summing.Notice) {
+		kind := notice.News
+		if e.IsWarning {
+			kind = notice.Warning
+		}
+		kind.Sayf(n.options.Say, "batches", "%s", e.Text)
+	}
 	n.withoutSums = map[consensus.Peer]bool{}
 }
 

@@ -3,6 +3,7 @@
 import datetime
 import json
 import random
+import shutil
 import signal
 import socket
 import struct
@@ -13,6 +14,7 @@ from functools import partial
 import pytest
 import starling
 import torch
+from launched import HERE, launch, results
 from rank_forks import at_ranks
 from starling._agent.stream import CHUNK
 from starling._summing import intake, portable, ranks
@@ -224,3 +226,15 @@ def test_a_refusal_at_one_rank_reaches_all():
         return str(raised.value)
 
     assert all("no room" in message for message in at_ranks(2, script))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_the_run_waits_for_a_state_that_needs_longer_than_its_log_and_its_timeout(tmp_path):
+    shutil.copy(HERE / "scripts/large_state.py", tmp_path)
+    settings = "--set=train.batches=shared --set=worker.restarts=1 --set=worker.timeout=10s"
+    output = launch(tmp_path, "large_state.py 800 60000000", f"--peers=2 --link=20Mbit {settings}")
+    donor, receiver = results(tmp_path)
+    assert "takes their state of 60 MB" in output and "worker.timeout" not in output, output
+    assert donor["weights"] == receiver["weights"]
+    assert sum(donor["passes"][str(step)] < 4 for step in range(400, 800)) > 300

@@ -149,7 +149,7 @@ func (m *Machine) faultOf(c Copy) string {
 }
 
 func (m *Machine) rejectCopy(l *link, fault string) {
-	m.emit(Warn{Text: "this peer has discarded the state of another, because " + fault + "; it asks again"})
+	m.warn("this peer has discarded the state of another, because " + fault + "; it asks again")
 	m.deferCopy(min(m.copy.partial.Head.Step, l.Head.Step))
 	m.cancelCopy()
 	m.disconnect(l)

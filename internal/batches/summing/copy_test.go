@@ -61,8 +61,8 @@ func (p *testPeer) longestStep() (longest protocol.Duration) {
 
 func (n *network) requireWarning(cause string) {
 	n.t.Helper()
-	if !slices.ContainsFunc(n.warnings, func(text string) bool { return strings.Contains(text, cause) }) {
-		n.t.Errorf("no warning says %q: %q", cause, n.warnings)
+	if !slices.ContainsFunc(n.notices, func(e Notice) bool { return e.IsWarning && strings.Contains(e.Text, cause) }) {
+		n.t.Errorf("no warning says %q: %+v", cause, n.notices)
 	}
 }
 
@@ -70,8 +70,11 @@ func (n *network) requireWarning(cause string) {
 func (n *network) requireOneTransfer(receiver *testPeer) {
 	n.t.Helper()
 	n.requireMissed(0)
-	if receiver.actions[Load] != 1 || receiver.actions[Train] < receiver.actions[Apply] || len(n.warnings) > 0 {
-		n.t.Errorf("the receiver has had %v, and the warnings are %q", receiver.actions, n.warnings)
+	if receiver.actions[Load] != 1 || receiver.actions[Train] < receiver.actions[Apply] {
+		n.t.Errorf("the receiver has had %v", receiver.actions)
+	}
+	if !slices.Equal(n.notices, []Notice{{Text: "the peers wait for one that takes their state of 2 MB"}}) {
+		n.t.Errorf("the notices are %+v", n.notices)
 	}
 	if limit := largeState + 2*window*minPiece; n.copied > limit {
 		n.t.Errorf("%d bytes were sent for a state of %d", n.copied, largeState)
@@ -86,6 +89,11 @@ func (n *network) requireOneTransfer(receiver *testPeer) {
 func TestAPeerTrainsInTheStepAfterALargeState(t *testing.T) {
 	for peers := 2; peers <= 4; peers++ {
 		n, receiver := copyingNetwork(t, peers)
+		n.halfWay(receiver, func(*testPeer) {
+			if slices.ContainsFunc(n.peers, func(p *testPeer) bool { return !p.AwaitsState() }) {
+				t.Errorf("among %d peers, one does not wait", peers)
+			}
+		})
 		n.run()
 		n.requireOneTransfer(receiver)
 		if took := receiver.longestStep(); took > transferTime+3*testParts*partTime {
@@ -167,6 +175,20 @@ func TestTheRunDoesNotWaitLongerThanAReceiverCanSave(t *testing.T) {
 	if donor := n.peers[1]; donor.head.Step != testSteps || donor.longestStep() > 2*patience {
 		t.Errorf("a step has taken %v, and the donor ends at %+v", donor.longestStep(), donor.head)
 	}
+}
+
+func TestADonorThatStopsEndsItsStep(t *testing.T) {
+	n, receiver := copyingNetwork(t, 2)
+	n.halfWay(receiver, func(donor *testPeer) {
+		steps := len(donor.stepped)
+		n.step(donor, Hurry{})
+		n.after(2*testParts*partTime, func() {
+			if len(donor.stepped) == steps {
+				t.Error("it still waits for the receiver")
+			}
+		})
+	})
+	n.run()
 }
 
 func TestAnotherPeerReplacesADonorThatDies(t *testing.T) {

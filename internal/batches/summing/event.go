@@ -94,6 +94,9 @@ func (g Give) Bytes() int64 { return int64(len(g.state)) }
 // Detach reports that the trainer is gone, or shares no further batch.
 type Detach struct{}
 
+// Hurry reports that the agent is stopping, and waits only briefly for the end of its trainer's step.
+type Hurry struct{}
+
 // Effect is an output of a Machine.
 type Effect interface{ effect() }
 
@@ -106,8 +109,11 @@ type Send struct {
 // Disconnect closes a link, which the machine has already forgotten.
 type Disconnect struct{ Peer protocol.Peer }
 
-// Warn tells the user why a state has not passed as it should.
-type Warn struct{ Text string }
+// Notice tells the user about the transfer of a state.
+type Notice struct {
+	Text      string
+	IsWarning bool // the state has not passed as it should
+}
 
 // Action is the kind of an Instruction.
 type Action string
@@ -154,8 +160,9 @@ func (Part) event()     {}
 func (Submit) event()   {}
 func (Give) event()     {}
 func (Detach) event()   {}
+func (Hurry) event()    {}
 
 func (Send) effect()        {}
 func (Disconnect) effect()  {}
-func (Warn) effect()        {}
+func (Notice) effect()      {}
 func (Instruction) effect() {}

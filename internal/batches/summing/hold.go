@@ -9,6 +9,7 @@ package summing
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -17,12 +18,13 @@ import (
 
 // wait is what a delivery has cost the run.
 type wait struct {
-	worth     protocol.Duration // see worthOf
-	took      protocol.Duration
-	holds     bool          // the run waits now
-	since     protocol.Time // when it last began to
-	talliedAt protocol.Time // the end of took
-	hasEnded  bool          // before the receiver could train
+	worth       protocol.Duration // see worthOf
+	took        protocol.Duration
+	holds       bool          // the run waits now
+	since       protocol.Time // when it last began to
+	talliedAt   protocol.Time // the end of took
+	isAnnounced bool          // to the user
+	hasEnded    bool          // before the receiver could train
 }
 
 const (
@@ -40,6 +42,11 @@ func (m *Machine) isHeld() bool {
 	return m.find(holds) != nil
 }
 
+// AwaitsState reports whether the trainer waits because a state passes to this peer or to another.
+func (m *Machine) AwaitsState() bool {
+	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld())
+}
+
 // updateHold sets Status.Hold.
 func (m *Machine) updateHold() {
 	m.self.Hold = 0
@@ -54,10 +61,20 @@ func (m *Machine) updateHold() {
 		}
 		if why := m.whyNotWait(d); why != "" {
 			d.wait.hasEnded = true
-			m.emit(Warn{Text: "the peers no longer wait for one that takes their state, because " + why})
-		} else {
-			m.self.Hold = min(cmp.Or(m.self.Hold, step), step)
+			m.warn("the peers no longer wait for one that takes their state, because " + why)
+			continue
 		}
+		m.self.Hold = min(cmp.Or(m.self.Hold, step), step)
+		if w := &d.wait; w.took > patience && d.stage == sending && !w.isAnnounced {
+			w.isAnnounced = true
+			m.emit(Notice{Text: fmt.Sprintf("the peers wait for one that takes their state of %.0f MB", float64(d.size)/1e6)})
+		}
+	}
+}
+
+func (m *Machine) endWaits() {
+	for _, d := range m.deliveries {
+		d.wait.hasEnded = true
 	}
 }
 

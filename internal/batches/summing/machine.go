@@ -118,6 +118,8 @@ func (m *Machine) dispatch(ev Event) {
 		m.handleGive(e)
 	case Detach:
 		m.detach()
+	case Hurry:
+		m.endWaits()
 	default:
 		panic(fmt.Sprintf("summing: unknown event %T", ev))
 	}
@@ -254,6 +256,8 @@ func (m *Machine) find(holds func(*link) bool) *link {
 func (m *Machine) peer(id ID) *link { return m.find(func(l *link) bool { return l.id == id }) }
 
 func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
+
+func (m *Machine) warn(text string) { m.emit(Notice{Text: text, IsWarning: true}) }
 
 // filter returns the items for which a condition holds, in a new slice.
 func filter[T any](items []T, holds func(T) bool) []T {

@@ -38,7 +38,7 @@ type network struct {
 	damage      func(*Copy)       // changes the next piece
 	closesLinks bool              // the machines may
 	copied      int               // bytes of states
-	warnings    []string
+	notices     []Notice
 
 	awaited     *trigger
 	repetitions int // of a status that has not changed
@@ -238,8 +238,8 @@ func (n *network) stepNow(p *testPeer, ev Event) {
 			if n.cut(p, n.peers[e.Peer[1]-'0']); !n.closesLinks {
 				n.t.Errorf("%s has closed its link to %s", p.name, e.Peer)
 			}
-		case Warn:
-			n.warnings = append(n.warnings, e.Text)
+		case Notice:
+			n.notices = append(n.notices, e)
 		}
 	}
 	if at := p.Wake(); at < p.wake {

@@ -26,8 +26,8 @@ type Dial func(context.Context, protocol.Peer) (io.ReadWriteCloser, error)
 type Hub struct {
 	// Memory is the folder for the memory that the hub shares with a script; empty selects a default.
 	Memory string
-	// Warn passes a line to the user. It may be nil.
-	Warn func(text string)
+	// Notify passes a line to the user. It may be nil.
+	Notify func(summing.Notice)
 
 	self   protocol.Peer
 	dial   Dial
@@ -131,9 +131,9 @@ func (h *Hub) step(ev summing.Event) {
 			delete(h.links, e.Peer)
 		case summing.Instruction:
 			h.trainer.instruct(e)
-		case summing.Warn:
-			if h.Warn != nil {
-				go h.Warn(e.Text)
+		case summing.Notice:
+			if h.Notify != nil {
+				go h.Notify(e) // a terminal may block
 			}
 		}
 	}

@@ -63,3 +63,22 @@ func (h *Hub) releaseState(ev summing.Event) {
 		go debug.FreeOSMemory()
 	}
 }
+
+// AwaitsState returns the result of summing.Machine.AwaitsState. h may be nil.
+func (h *Hub) AwaitsState() bool {
+	if h == nil {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.machine.AwaitsState()
+}
+
+// Hurry passes on summing.Hurry. h may be nil.
+func (h *Hub) Hurry() {
+	if h != nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.step(summing.Hurry{})
+	}
+}

@@ -31,6 +31,7 @@ type External struct {
 	model      *model.Model
 	runOverlap func(consensus.Access) consensus.Accessed // for the worker goroutine to call; in place only
 
+	excusedAt   time.Time       // see ExcuseStep
 	statesAsked int             // calls of State
 	abort       <-chan struct{} // cancel, unless an interrupt is what ended the run
 }

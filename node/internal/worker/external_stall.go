@@ -18,6 +18,9 @@ func stallAfter(longest time.Duration) time.Duration {
 	return max(20*time.Second, 10*longest)
 }
 
+// ExcuseStep makes CheckStall time the current step from now on, because the trainer waits for other peers.
+func (e *External) ExcuseStep() { e.excusedAt = time.Now() }
+
 // CheckStall returns a warning if the current step has stalled, or "". A trainer that exceeds a non-zero timeout is
 // disconnected and its script restarted.
 func (e *External) CheckStall(timeout time.Duration) string {
@@ -25,7 +28,7 @@ func (e *External) CheckStall(timeout time.Duration) string {
 	if t == nil {
 		return ""
 	}
-	busy, longest := t.Busy(), e.status.longest()
+	busy, longest := min(t.Busy(), time.Since(e.excusedAt)), e.status.longest()
 	text := fmt.Sprintf("%s has been at one step for %s; the longest before took %s",
 		t, busy.Round(time.Second), longest.Round(time.Millisecond))
 	switch {
