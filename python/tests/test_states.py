@@ -141,6 +141,17 @@ def test_an_agent_that_ends_within_a_state_has_given_none():
         assert channel.begin().action is Action.WHOLE
 
 
+def test_a_state_may_arrive_in_pieces_and_begin_anew():
+    def talk(_, link):
+        link.send("", b"stale", action="state", offset=0, size=20)
+        link.send("", b"ab", action="state", offset=0, size=6)
+        link.send("", b"cd", action="state", offset=2, size=6)
+        link.send("", b"ef", action="load", offset=4)
+
+    with serving(talk) as address, closing(channel_to(address)) as channel:
+        assert bytes(channel.begin().state.data) == b"abcdef"
+
+
 def test_an_interrupt_waits_for_the_whole_state(monkeypatch):
     state, receiver = peer_after(3, 0).give(), peer_after(1, 1)
     monkeypatch.setattr(intake, "settled", lambda tensor: signal.raise_signal(signal.SIGINT) or tensor)

@@ -9,11 +9,12 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// copying is the receiver's side. The trainer gets a state only when all of it has arrived with the right checksum.
+// copying is the receiver's side. The trainer loads a state only when all of it has arrived with the right checksum.
 type copying struct {
 	serial  uint64 // of the last Request
 	partial partial
 	state   [][]byte // a complete one, until the trainer has it
+	taken   int64    // the bytes before that, which the driver has taken
 
 	// A peer that cannot keep up would copy all the time, so it waits longer after each copy that was of no use.
 	unused    int
@@ -24,8 +25,9 @@ type copying struct {
 type partial struct {
 	donor ID
 	Prefix
-	pieces    [][]byte
-	checksum  uint32 // of those
+	pieces    [][]byte // the last of its bytes
+	taken     int64    // the others
+	checksum  uint32   // of all
 	arrivedAt protocol.Time
 }
 
@@ -106,12 +108,12 @@ func (m *Machine) receiveCopy(l *link, c Copy) {
 		return
 	}
 	if l.Version == 0 { // it sends one state, from the beginning
-		c.Offset = p.Bytes
+		c.Offset, c.Size = p.Bytes, 0
 	}
 	if c.Offset == 0 {
-		*p = partial{donor: l.id, Prefix: Prefix{Head: c.Head, Checksum: c.Checksum}}
+		*p = partial{donor: l.id, Prefix: Prefix{Head: c.Head, Size: c.Size}}
 	}
-	if fault := m.faultOf(c); fault != "" {
+	if fault := m.faultOf(l, c); fault != "" {
 		m.rejectCopy(l, fault)
 		return
 	}
@@ -124,25 +126,45 @@ func (m *Machine) receiveCopy(l *link, c Copy) {
 	case l.Version > 0 && p.checksum != c.Checksum:
 		m.rejectCopy(l, "its checksum is wrong")
 	default:
-		state := p.pieces
+		state, taken := p.pieces, p.taken
 		m.restartLog(c.Head)
-		m.copy.state = state
+		m.copy.state, m.copy.taken = state, taken
 		m.deferCopy(c.Head.Step)
 		m.countAbsence(true, maxRecords)
 	}
 }
 
+// HasPieces reports whether TakePieces would return any. The trainer then waits, and gets no Apply before the Load.
+func (m *Machine) HasPieces() bool {
+	p := &m.copy.partial
+	return len(p.pieces) > 0 && p.Size > 0 && m.trainer.asks && m.self.At == m.self.Head
+}
+
+// TakePieces hands over what has arrived of a state since the last call, so that the trainer can read it during the
+// transfer. It has yet to be checked. Pieces at offset 0 replace earlier ones, and Apply, Alone and Whole void them.
+func (m *Machine) TakePieces() (pieces [][]byte, offset, size int64) {
+	if !m.HasPieces() {
+		return nil, 0, 0
+	}
+	p := &m.copy.partial
+	pieces, offset = p.pieces, p.taken
+	p.pieces, p.taken = nil, p.Bytes
+	return pieces, offset, p.Size
+}
+
 // faultOf returns why a piece cannot continue the partial state, or "".
-func (m *Machine) faultOf(c Copy) string {
-	limit := MaxState(m.self.Offer.Size)
+func (m *Machine) faultOf(l *link, c Copy) string {
+	end, limit := c.Offset+int64(len(c.Data)), MaxState(m.self.Offer.Size)
 	switch {
-	case m.copy.partial.Prefix != Prefix{Head: c.Head, Checksum: c.Checksum, Bytes: c.Offset}:
+	case m.copy.partial.Prefix != Prefix{Head: c.Head, Size: c.Size, Bytes: c.Offset}:
 		return "a piece is missing"
 	case len(c.Data) == 0 || len(c.Data) < minPiece && !c.Last:
 		return "a piece is too short"
 	case c.Head.Step < m.self.Want.Step:
 		return "it is older than this peer has asked for"
-	case c.Offset+int64(len(c.Data)) > limit:
+	case l.Version > 0 && (end > c.Size || c.Last != (end == c.Size)):
+		return fmt.Sprintf("it does not end after its %d bytes", c.Size)
+	case max(end, c.Size) > limit:
 		return fmt.Sprintf("it has more than the %d bytes that this model allows", limit)
 	}
 	return ""

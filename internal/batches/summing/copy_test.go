@@ -21,6 +21,7 @@ func (n *network) withLargeStates(bytes int, takes protocol.Duration) {
 	for i := range n.ballast {
 		n.ballast[i] = byte(n.random.Uint32())
 	}
+	n.giveTime = takes / 2
 	n.pieceTime = takes / protocol.Duration(bytes/minPiece)
 	for _, p := range n.peers {
 		p.spareLog = 0
@@ -118,6 +119,7 @@ func TestTheOthersTrainOnWhileTheirLogHasRoom(t *testing.T) {
 	n, _ := copyingNetwork(t, 2)
 	donor := n.peers[1]
 	donor.spareLog = spareLogBytes
+	n.giveTime = 0
 	n.run()
 	n.requireMissed(0)
 	if took := donor.longestStep(); took > transferTime/2 {
@@ -167,6 +169,7 @@ func TestTheRunGoesOnWithoutAReceiverThatStops(t *testing.T) {
 func TestTheRunDoesNotWaitLongerThanAReceiverCanSave(t *testing.T) {
 	n, _ := copyingNetwork(t, 2)
 	n.withLargeStates(4*largeState, 4*transferTime)
+	n.giveTime = 0
 	for _, p := range n.peers {
 		p.offer.Total = testSteps // the receiver can save about two transferTimes
 	}
@@ -204,12 +207,28 @@ func TestAnotherPeerReplacesADonorThatDies(t *testing.T) {
 	}
 }
 
+func TestAnotherPeerReplacesADonorWhoseScriptFailsWhileItGives(t *testing.T) {
+	n, receiver := copyingNetwork(t, 3)
+	for _, p := range n.peers {
+		p.everyStep = protocol.Second
+	}
+	n.giveTime = 2 * transferTime
+	n.halfWay(receiver, func(donor *testPeer) {
+		n.giveTime = 0
+		donor.hasFailed = true
+		n.step(donor, Detach{})
+		n.after(10*maxIdle, func() { n.kill(donor) })
+	})
+	n.run()
+	n.requireMissed(0)
+}
+
 func TestADamagedStateNeverReachesTheTrainer(t *testing.T) {
 	for cause, damage := range map[string]func(*Copy){
-		"checksum is wrong":   func(c *Copy) { c.Data[7]++ },
-		"checksum is wrong; ": func(c *Copy) { c.Last = true },
-		"piece is missing":    func(c *Copy) { c.Offset += minPiece },
-		"piece is too short":  func(c *Copy) { c.Data = c.Data[:1] },
+		"checksum is wrong":  func(c *Copy) { c.Data[7]++ },
+		"does not end after": func(c *Copy) { c.Last = true },
+		"piece is missing":   func(c *Copy) { c.Offset += minPiece },
+		"piece is too short": func(c *Copy) { c.Data = c.Data[:1] },
 	} {
 		n, receiver := copyingNetwork(t, 2)
 		n.closesLinks = true

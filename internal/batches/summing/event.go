@@ -1,6 +1,7 @@
 package summing
 
 import (
+	"io"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -79,17 +80,37 @@ type Submit struct {
 	Whole   bool              `json:"whole"`   // its Work is that of all rows, whose gradient it has scaled
 }
 
-// Give delivers the state after a step whose instruction has asked for it. There is no answer.
+// Give delivers the state after a step whose instruction has asked for it. There is no answer. A driver may deliver a
+// large state several times as it grows, so that its transfer begins at once.
 type Give struct {
-	state    []byte
-	checksum uint32
+	state    []byte // its capacity is the size of the whole
+	checksum uint32 // of its length
 }
 
-// NewGive reads all of a state, so a driver should call it without holding a lock.
-func NewGive(state []byte) Give { return Give{state: state, checksum: extendChecksum(0, state)} }
+// NewGive returns a complete Give.
+func NewGive(state []byte) Give {
+	return Give{state: slices.Clip(state), checksum: extendChecksum(0, state)}
+}
 
-// Bytes returns the size of the state.
-func (g Give) Bytes() int64 { return int64(len(g.state)) }
+// EmptyGive returns a Give with room for a state.
+func EmptyGive(size int) Give { return Give{state: make([]byte, 0, size)} }
+
+// Extend reads up to some further bytes of the state. Earlier copies of the Give stay valid.
+func (g *Give) Extend(r io.Reader, bytes int) error {
+	room := g.state[len(g.state):min(len(g.state)+bytes, cap(g.state))]
+	if _, err := io.ReadFull(r, room); err != nil {
+		return err
+	}
+	g.state = g.state[:len(g.state)+len(room)]
+	g.checksum = extendChecksum(g.checksum, room)
+	return nil
+}
+
+// IsComplete reports whether it has all of its state.
+func (g Give) IsComplete() bool { return len(g.state) == cap(g.state) }
+
+// Bytes returns the size of the whole state.
+func (g Give) Bytes() int64 { return int64(cap(g.state)) }
 
 // Detach reports that the trainer is gone, or shares no further batch.
 type Detach struct{}
@@ -138,6 +159,8 @@ type Instruction struct {
 	Closing bool   `json:"closing,omitempty"`  // it must keep whole the batches that it reads for later steps
 	Steps   uint64 `json:"steps,omitempty"`    // Alone: it may train that many before it begins again
 	OwnData bool   `json:"own_data,omitempty"` // Whole: the same index may mean another sample at other peers
+
+	Offset int64 `json:"offset,omitempty"` // Load: the bytes before State, which the driver has got from TakePieces
 
 	Bits gradient.Bits `json:"bits,omitempty"` // of the vector to submit, or of Sum
 	// Calls replaces Task if it is set, and has the rows of each forward pass. With Trims, those drop their padding.

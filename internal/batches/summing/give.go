@@ -9,11 +9,10 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// snapshot is a state that the trainer has given.
+// snapshot is a state that the trainer has given, or is giving.
 type snapshot struct {
-	head     Head
-	data     []byte
-	checksum uint32
+	head Head
+	Give
 }
 
 // stage is how far a delivery has come.
@@ -70,6 +69,9 @@ func (m *Machine) updateDeliveries() {
 // follow reports whether a delivery goes on.
 func (m *Machine) follow(d *delivery) bool {
 	l := m.peer(d.to)
+	if d.state != nil && !d.state.IsComplete() && !m.isGiving() { // the trainer has failed
+		d.askAgain()
+	}
 	isWanted := l != nil && l.Want.Donor == m.self.id && l.Want.Serial == d.serial
 	switch {
 	case d.stage == arrived:
@@ -109,7 +111,7 @@ func (m *Machine) accept(l *link) {
 		m.deliveries = append(m.deliveries, d)
 	}
 	d.serial = l.Want.Serial
-	if s := d.state; s != nil && s.head == has.Head && s.checksum == has.Checksum && has.Bytes < int64(d.size) {
+	if s := d.state; s != nil && s.head == has.Head && has.Size == s.Bytes() && has.Bytes < has.Size {
 		d.sent = int(has.Bytes)
 	} else if s := m.currentState(); s != nil && s.head.Step >= l.Want.Step {
 		m.beginSending(d, s)
@@ -121,7 +123,7 @@ func (m *Machine) accept(l *link) {
 func (m *Machine) beginSending(d *delivery, s *snapshot) {
 	*d = delivery{
 		to: d.to, stage: sending, serial: d.serial, wait: d.wait,
-		state: s, head: s.head, size: len(s.data), sendingAt: m.now, progressAt: m.now,
+		state: s, head: s.head, size: cap(s.state), sendingAt: m.now, progressAt: m.now,
 	}
 }
 
@@ -157,12 +159,23 @@ func (m *Machine) prepareGive(r record) bool {
 	return true
 }
 
+// isGiving reports whether the trainer has yet to give all of the state for which its instruction has asked.
+func (m *Machine) isGiving() bool {
+	return m.trainer.gives && m.self.Phase == Between && m.self.At.Chain != 0
+}
+
 func (m *Machine) handleGive(g Give) {
-	m.trainer.gives = false
-	if m.self.Phase != Between || m.self.At.Chain == 0 {
+	if !m.isGiving() {
 		return
 	}
-	s := &snapshot{head: m.self.At, data: g.state, checksum: g.checksum}
+	m.trainer.gives = !g.IsComplete()
+	s := &snapshot{head: m.self.At}
+	for _, d := range m.deliveries {
+		if d.state != nil && !d.state.IsComplete() {
+			s = d.state
+		}
+	}
+	s.Give = g
 	for _, d := range filter(m.deliveries, m.takesGive) {
 		m.beginSending(d, s)
 	}
@@ -176,16 +189,19 @@ func (m *Machine) nextPiece(l *link) Message {
 	if d == nil || d.state == nil || d.serial == 0 || d.sent == d.size {
 		return nil
 	}
-	first := d.sent
-	d.sent = min(first+m.pieceSize(), d.size)
-	if d.sent > d.furthest {
-		d.furthest = d.sent
+	first, end := d.sent, min(d.sent+m.pieceSize(), d.size)
+	if end > len(d.state.state) || l.Version == 0 && !d.state.IsComplete() { // such a peer could not begin anew
+		return nil
+	}
+	if d.sent = end; end > d.furthest {
+		d.furthest = end
 		d.progressAt = m.now
 	}
-	return Copy{
-		Serial: d.serial, Head: d.head, Checksum: d.state.checksum,
-		Offset: int64(first), Last: d.sent == d.size, Data: d.state.data[first:d.sent],
+	c := Copy{Serial: d.serial, Head: d.head, Size: int64(d.size), Offset: int64(first), Data: d.state.state[first:end]}
+	if c.Last = end == d.size; c.Last {
+		c.Checksum = d.state.checksum
 	}
+	return c
 }
 
 // StateBytes returns the size of the largest state that the machine is sending or receiving. When that falls, the

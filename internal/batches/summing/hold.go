@@ -98,7 +98,7 @@ func (m *Machine) holdFor(d *delivery) uint64 {
 	if d.wait.hasEnded || !isCurrent || d.stage != arrived && !m.leadsFrom(from) {
 		return 0
 	}
-	if isGiving := m.trainer.gives && s.Phase == Between; d.stage == asked && !(isGiving && m.takesGive(d)) {
+	if isNext := m.isGiving() && m.takesGive(d); d.stage == asked && !isNext {
 		from.Step = max(from.Step+1, m.peer(d.to).Want.Step) // the leader must know before it appends that sum
 	}
 	spare := m.spareLog / int64(s.Offer.Bytes(cmp.Or(m.trainer.applied, gradient.Exact)))
@@ -122,7 +122,7 @@ func (m *Machine) whyNotWait(d *delivery) string {
 
 // idleLimit returns how long a delivery may show no progress.
 func (m *Machine) idleLimit(d *delivery) protocol.Duration {
-	if d.stage == sending {
+	if d.stage == sending && d.state.IsComplete() {
 		return maxIdle
 	}
 	size := cmp.Or(float64(d.size), usualState*float64(m.self.Offer.Size))

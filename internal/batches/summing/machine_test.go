@@ -146,8 +146,9 @@ func FuzzMessages(f *testing.F) {
 	current, wants, holds := ahead, idle, idle
 	current.Version = version
 	piece := Copy{Serial: 1, Head: ahead.Head, Data: make([]byte, minPiece)}
-	piece.Checksum = extendChecksum(0, make([]byte, minPiece+1))
+	piece.Size = minPiece + 1
 	last := piece
+	last.Checksum = extendChecksum(0, make([]byte, minPiece+1))
 	last.Offset, last.Last, last.Data = minPiece, true, []byte{0}
 	wants.Want = Request{Donor: own, Step: 1, Serial: 1, Has: Prefix{Head: ahead.Head, Bytes: 1}}
 	holds.Hold = 1

@@ -312,9 +312,9 @@ type Request struct {
 
 // Prefix describes the beginning of a state.
 type Prefix struct {
-	Head     Head
-	Checksum uint32 // of the whole state
-	Bytes    int64
+	Head  Head
+	Size  int64 // of the whole state
+	Bytes int64
 }
 
 // Key names a chunk.
@@ -362,9 +362,10 @@ func (a Answer) valid() bool { return a.Entry == nil || a.Entry.valid() && a.Ent
 type Copy struct {
 	Serial   uint64 // of the Request
 	Head     Head
-	Checksum uint32 `json:",omitempty"` // of the whole state
+	Size     int64  `json:",omitempty"` // of the whole state
 	Offset   int64  `json:",omitempty"`
 	Last     bool   `json:",omitempty"`
+	Checksum uint32 `json:",omitempty"` // of the whole state, in the last piece
 	Data     []byte `json:"-"`
 }
 

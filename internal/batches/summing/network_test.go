@@ -35,6 +35,7 @@ type network struct {
 
 	ballast     []byte            // follows the counts in each state
 	pieceTime   protocol.Duration // of minPiece bytes of a state; 0: as for any message
+	giveTime    protocol.Duration // in which a trainer gives its state
 	damage      func(*Copy)       // changes the next piece
 	closesLinks bool              // the machines may
 	copied      int               // bytes of states
@@ -76,6 +77,8 @@ type testPeer struct {
 
 	evaluation protocol.Duration // after its next step
 	everyStep  protocol.Duration // likewise, after each
+	hasFailed  bool              // its trainer, while it gives its state
+	pieces     []byte            // of a state, before Load
 	restartsAt uint64            // after that step, once; 0: never
 
 	call     protocol.Duration // the fixed time of a forward pass
@@ -242,6 +245,9 @@ func (n *network) stepNow(p *testPeer, ev Event) {
 			n.notices = append(n.notices, e)
 		}
 	}
+	if pieces, offset, _ := p.TakePieces(); pieces != nil {
+		n.after(0, func() { p.whenAwake(func() { p.pieces = append(p.pieces[:offset], slices.Concat(pieces...)...) }) })
+	}
 	if at := p.Wake(); at < p.wake {
 		p.wake = at
 		n.after(at.Sub(n.now), func() {
@@ -334,7 +340,7 @@ func (n *network) obey(p *testPeer, i Instruction) {
 		}
 		copy(p.counts[p.head.Step*testParts:], counts)
 	case Load:
-		state := slices.Concat(i.State...)
+		state := append(p.pieces[:i.Offset], slices.Concat(i.State...)...)
 		if counted, _ := binary.Decode(state, binary.LittleEndian, p.counts); !bytes.Equal(state[counted:], n.ballast) {
 			n.t.Errorf("%s has loaded a damaged state", p.name)
 		}
@@ -352,8 +358,27 @@ func (n *network) obey(p *testPeer, i Instruction) {
 	}
 	p.stepped = append(p.stepped, n.now)
 	if p.head = i.Head; i.Give {
-		n.step(p, NewGive(slices.Concat(floats.Bytes(p.counts), n.ballast)))
+		state := bytes.NewReader(slices.Concat(floats.Bytes(p.counts), n.ballast))
+		n.give(p, EmptyGive(state.Len()), state)
+	} else {
+		n.endStep(p)
 	}
+}
+
+// give passes a state in a few portions.
+func (n *network) give(p *testPeer, g Give, state *bytes.Reader) {
+	const portions = 5
+	_ = g.Extend(state, int(g.Bytes())/portions+1) // a buffer does not fail
+	switch n.step(p, g); {
+	case p.hasFailed:
+	case g.IsComplete():
+		n.endStep(p)
+	default:
+		n.after(n.giveTime/portions, func() { n.give(p, g, state) })
+	}
+}
+
+func (n *network) endStep(p *testPeer) {
 	if p.restartsAt > 0 && p.head.Step >= p.restartsAt {
 		p.restartsAt = 0
 		n.restart(p)

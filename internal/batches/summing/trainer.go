@@ -16,7 +16,7 @@ type trainer struct {
 	order     []int         // to which their ranges refer
 	applied   gradient.Bits // the code of its last sum
 	hasLoaded bool          // its last instruction was Load
-	gives     bool          // its last instruction has asked for its state, which has yet to come
+	gives     bool          // its last instruction has asked for its state, of which some has yet to come
 	usage     Usage         // including the current step
 	sums      Sums
 	timing    timing
@@ -166,7 +166,7 @@ func (m *Machine) answerTrainer() bool {
 		m.beginTask(task, plan)
 	case m.copy.state != nil:
 		m.endStep(t.next)
-		m.instruct(Instruction{Action: Load, Head: t.next, State: m.copy.state})
+		m.instruct(Instruction{Action: Load, Head: t.next, Offset: m.copy.taken, State: m.copy.state})
 		m.copy.state = nil
 	case next.Entry != nil:
 		m.apply(next)

@@ -11,7 +11,7 @@ import (
 type Conversation struct {
 	hub          *Hub
 	instructions chan summing.Instruction // with their sums pinned
-	arrived      chan struct{}            // signals that more of the next sum has
+	arrived      chan struct{}            // signals that more of the next sum has, or of a state
 
 	// The hub's mutex guards these.
 	bits      gradient.Bits // of the last task
@@ -66,9 +66,9 @@ func (c *Conversation) instruct(i summing.Instruction) {
 }
 
 // signalArrival runs after each step of the machine.
-func (c *Conversation) signalArrival(chunks int) {
+func (c *Conversation) signalArrival(chunks int, hasPieces bool) {
 	const batch = 8 // chunks for each signal
-	if chunks/batch > c.signalled/batch {
+	if chunks/batch > c.signalled/batch || hasPieces {
 		select {
 		case c.arrived <- struct{}{}:
 		default:

@@ -40,6 +40,7 @@ func (d *download) run() {
 		select {
 		case <-d.arrived:
 			_ = d.sendEarly()
+			_ = d.sendPieces()
 		case i, open := <-d.Instructions():
 			if !open {
 				return
@@ -68,7 +69,7 @@ func (d *download) instruct(i summing.Instruction) error {
 		return d.writeState(i)
 	}
 	if d.region == nil || i.Action != summing.Apply {
-		return d.writeWithBlob(i)
+		return d.writeWithBlob(i, i.Sum)
 	}
 	shape := i.Shape
 	same := 0
@@ -91,12 +92,12 @@ func (d *download) instruct(i summing.Instruction) error {
 
 func isSame(a, b []byte) bool { return &a[0] == &b[0] }
 
-func (d *download) writeWithBlob(i summing.Instruction) error {
-	head, err := frame.Head(i, sizeOf(i.Sum))
+func (d *download) writeWithBlob(body any, blob [][]byte) error {
+	head, err := frame.Head(body, sizeOf(blob))
 	if err != nil {
 		return err
 	}
-	return d.writeBuffers(append(net.Buffers{head}, i.Sum...))
+	return d.writeBuffers(append(net.Buffers{head}, blob...))
 }
 
 func sizeOf(parts [][]byte) (bytes uint64) {

@@ -140,7 +140,7 @@ func (h *Hub) step(ev summing.Event) {
 	h.releaseState(ev)
 	if h.trainer != nil {
 		chunks, _, _ := h.machine.Arrived()
-		h.trainer.signalArrival(len(chunks))
+		h.trainer.signalArrival(len(chunks), h.machine.HasPieces())
 	}
 	h.setTimer(now)
 }

@@ -23,6 +23,7 @@ type request struct {
 	summing.Submit
 
 	Memory *passage `json:"memory"` // in the first begin
+	Pieces bool     `json:"pieces"` // likewise: the script reads a state while that arrives
 	Shared *place   `json:"shared"` // replaces the blob of part and submit
 	Scale  float32  `json:"scale"`  // a factor on the plain values there that may be rounded
 	// Overflows says that the agent should not take a value that is not finite for a fault.
@@ -39,6 +40,8 @@ type script struct {
 	region *region       // or nil; it does not change while the download runs
 	credit chan struct{} // has an item for each slot whose part of a sum the script has yet to take
 
+	takesPieces bool // see request.Pieces
+
 	in     io.Reader
 	upload upload
 
@@ -50,6 +53,7 @@ type script struct {
 func (h *Hub) ServeScript(in io.Reader, out io.Writer) error {
 	s := &script{Conversation: h.Attach(), folder: h.Memory, in: in, out: out, credit: make(chan struct{}, slots)}
 	r, blob, err := s.read()
+	s.takesPieces = r.Pieces
 	if err == nil && r.Memory != nil {
 		err = s.share(*r.Memory)
 	}

@@ -38,6 +38,7 @@ class Channel:
         self._filled = 0  # its bytes
         self._lent = 0  # slots that the agent has yet to free
         self._unread: Instruction | None = None  # whose sum follows on the connection
+        self._state: Any = None  # the bytes of another peer's, while they arrive
 
     @property
     def is_open(self) -> bool:
@@ -55,7 +56,7 @@ class Channel:
             self.close()
         with self._guard():
             if self._link is None:
-                fields["memory"] = self._connect()
+                fields.update(memory=self._connect(), pieces=True)
             return self._ask("begin", b"", fields)
         return WHOLE
 
@@ -103,7 +104,7 @@ class Channel:
     def close(self) -> None:
         """Take this peer out of the coming sums."""
         link, self._link = self._link, None
-        self._unread = None
+        self._unread = self._state = None
         if link is not None:
             link.close()
 
@@ -170,14 +171,25 @@ class Channel:
             self._map(body["path"], body["bytes"])
         elif body["action"] == "sum":
             self._take_part(link, body)
-        elif body["action"] == Action.APPLY.value:
-            self._unread = Instruction.parse(body)
-            return self._unread
+        elif body["action"] == "state":
+            self._take_state(link, body, size)
+        elif body["action"] == Action.LOAD.value:
+            self._take_state(link, body, size)
+            state, self._state = self._state, None
+            return Instruction.parse(body, Parcel(len(state), state))
         else:
-            state = np.empty(size, np.uint8)  # it takes memory only as it is filled, while the agent frees its own
-            link.read_into(state)
-            return Instruction.parse(body, Parcel(size, state))
+            answer = Instruction.parse(body)
+            if answer.action is Action.APPLY:
+                self._unread = answer
+            if answer.action is not Action.TRAIN:  # the transfer has been given up
+                self._state = None
+            return answer
         return None
+
+    def _take_state(self, link: Link, body: dict[str, Any], size: int) -> None:
+        if not (offset := body.get("offset", 0)):
+            self._state = np.empty(body.get("size", size), np.uint8)  # it takes memory only as it is filled
+        link.read_into(self._state[offset : offset + size])
 
     def _take_part(self, link: Link, body: dict[str, Any]) -> None:
         first, size = body["shared"]["offset"], body["shared"]["bytes"]

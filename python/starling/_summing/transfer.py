@@ -1,7 +1,7 @@
 """Passes a replica's state between its ranks and the agent, a piece of a tensor at a time.
 
-The agent hands over only a state that has arrived whole. Rank 0 reads all of that to the host before it changes any
-tensor, so an agent that ends meanwhile leaves the replica as it was.
+Rank 0 collects another peer's state on the host, and changes no tensor until its agent has checked all of it. A donor
+or an agent that ends meanwhile therefore leaves the replica as it was.
 """
 
 from __future__ import annotations
