@@ -6,8 +6,8 @@ Two peers share the batches of a loop with Adam, which sleeps in place of comput
 its agent starts it again. The time runs from the first step of that script, which asks for the state, to the first
 forward pass that counts. The transfer is the time that the state needs at the rate of the link.
 
-A peer's memory is that of its agent and its script together. The table has its peak until three steps after the return,
-less its peak before the kill.
+A peer's memory is that of its agent and its script together. The table has its peak from the kill until three steps
+after the return, less its peak in the shared steps before.
 
 Needs Linux, Go and PyTorch 2.4. Row 2 needs about 18 GB of memory. Leave the machine idle.
 """

@@ -9,7 +9,7 @@ from benchmarks.common.agents import Failed, megabytes
 
 STATE = 12  # bytes for each weight: its value and two moments, in float32
 KILLED_AFTER = 6  # steps
-WARM_UP = 2  # steps that are not timed
+WARM_UP = 2  # steps whose time and memory do not count
 STEPS_AFTER = 3  # for which memory is sampled once the peer trains again
 
 
@@ -61,7 +61,7 @@ def line(row: Row, mbit: float, donor: list[Step], receiver: list[Step], memory:
     cells = [f"{row.weights / 1e6:g} M", megabytes(state), *(f"{each:.1f} s" for each in times), str(missed)]
     killed, end = before[-1].began, trained[: STEPS_AFTER + 1][-1].began
     for samples in memory:
-        usual = max(size for time, size in samples if time <= killed)
-        further = max(size for time, size in samples if time <= end) - usual
+        usual = max(size for time, size in samples if before[0].began <= time <= killed)
+        further = max(size for time, size in samples if killed <= time <= end) - usual
         cells.append(f"{further / state:.2f} states")
     return f"| {' | '.join(cells)} |"

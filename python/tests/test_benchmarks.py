@@ -70,7 +70,7 @@ def test_restart_counts_from_the_request_to_the_first_portion(load):
     passes = [2] * 7 + [4] * 2 + [2] * 3
     donor = [module.Step(i, 2 * i, [2 * i] * count) for i, count in enumerate(passes)]
     receiver = [module.Step(i, 2 * i, [2 * i + 0.5]) for i in (7, 8, 9, 11)]
-    memory = [[module.Sample(1, 50e6), module.Sample(16, size), module.Sample(99, 1e9)] for size in (182e6, 110e6)]
+    memory = [[module.Sample(5, 50e6), module.Sample(16, size), module.Sample(99, 1e9)] for size in (182e6, 110e6)]
     assert module.line(module.Row(10_000_000, 4, 12), 960, donor, receiver, memory) == (
         "| 10 M | 120 MB | 2.0 s | 1.0 s | 7.0 s | 4.5 s | 1 | 1.10 states | 0.50 states |"
     )

@@ -45,6 +45,7 @@ func TestAStateReachesOneScriptWhileAnotherGivesIt(t *testing.T) {
 			hasStepped := make(chan struct{})
 			go donor.donate(state, hasStepped, goOn)
 			<-hasStepped
+			synctest.Wait() // for its status
 			receiver := attach(t, hubs[1], shape, nil)
 			receiver.send("begin", nil, map[string]any{
 				"offer": summing.Offer{Shape: shape, MicroBatches: 2, Repeats: true}, "probe": summing.Probe{}, "origin": 2,
