@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
+from contextlib import AbstractContextManager
 from typing import Any
 
 import torch
@@ -13,6 +13,7 @@ from .._checks.watch import local
 from .._devices.paged import settled
 from .._distributed.division import Box, whole
 from .._distributed.local import box_of
+from .._hooks import loading
 from .portable import PIECE, Slot
 from .wires import Read
 
@@ -75,16 +76,9 @@ class Intake:
         self._fill(tensor, whole(slot.shape), slot)
         return tensor.to_sparse(1) if slot.is_sparse else tensor
 
-    @contextmanager
-    def lending(self) -> Iterator[None]:
+    def lending(self) -> AbstractContextManager[None]:
         """Make deepcopy return the places themselves. The loaders of bitsandbytes and of moving averages call it."""
-        for own, _, _ in self._places:
-            own.__deepcopy__ = lambda _, own=own: own
-        try:
-            yield
-        finally:
-            for own, _, _ in self._places:
-                vars(own).pop("__deepcopy__", None)
+        return loading.lending([own for own, _, _ in self._places])
 
     def write(self) -> None:
         """Overwrite all places."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import zlib
 from collections.abc import Callable
-from inspect import signature
 from typing import Any
 
 import torch
@@ -16,6 +15,7 @@ from .._clock.rates import follows_loss
 from .._devices.paged import settled
 from .._devices.settings import assign, is_tensor
 from .._devices.shards import gathered
+from .._hooks.loading import accepts
 from ..mesh import Mesh
 from . import codes, ranks
 from .intake import Intake
@@ -188,7 +188,7 @@ class Replica:
             kept = OF_THE_DEVICE + SCHEDULED if "initial_lr" in own else OF_THE_DEVICE
             theirs.update({key: own[key] for key in kept if key in own})
         before = list(optimizer.param_groups)
-        moves = "move_to_device" in signature(optimizer.load_state_dict).parameters  # bitsandbytes, also what is paged
+        moves = accepts(optimizer.load_state_dict, "move_to_device")  # bitsandbytes, also what is paged
         optimizer.load_state_dict(saved, **({"move_to_device": False} if moves else {}))
         for old, group in zip(before, optimizer.param_groups):
             for key in [key for key in old if is_tensor(old[key]) and key in group]:  # it must stay on its device

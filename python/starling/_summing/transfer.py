@@ -6,14 +6,12 @@ or an agent that ends meanwhile therefore leaves the replica as it was.
 
 from __future__ import annotations
 
-import signal
-import threading
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
 from .._devices.shards import gathered, is_sharded
+from .._hooks import loading
 from . import portable
 from .channel import Channel
 from .instruction import Parcel
@@ -57,21 +55,5 @@ def _whole(wires: Wires, tensor: Any) -> Any:
 
 def take(replica: Replica, parcel: Parcel, wires: Wires) -> None:
     """Load a state, as Replica.load describes. This is a collective."""
-    with _deferring_signals(), wires.reading(parcel.data) as read:
+    with loading.deferring_signals(), wires.reading(parcel.data) as read:
         replica.load(portable.decode(read, parcel.size), Intake(read))
-
-
-@contextmanager
-def _deferring_signals() -> Iterator[None]:
-    """Run the script's handlers afterwards. They may save the model, or raise an error on which Starling does."""
-    is_main = threading.current_thread() is threading.main_thread()
-    numbers = [n for n in signal.valid_signals() if is_main and callable(signal.getsignal(n))]
-    received: list[int] = []
-    handlers = {n: signal.signal(n, lambda number, _: received.append(number)) for n in numbers}
-    try:
-        yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
-        for each in received:
-            signal.raise_signal(each)
