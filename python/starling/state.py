@@ -8,6 +8,7 @@ from typing import Any
 from ._agent import archive
 from ._agent.stream import Stream
 from ._agent.zero import saved_as
+from ._devices.paged import settled
 from ._devices.places import places_of, put_back
 from ._devices.settings import assign, copy_of, is_tensor
 from .model import Model
@@ -65,7 +66,7 @@ class State:
         for name, part in {**self._earlier, **self._parts}.items():
             try:
                 values = part.state_dict()
-                entry = archive.Entry.of(values, self._model)
+                entry = archive.Entry.of(archive.map_leaves(settled, values), self._model)
                 if name not in self._readable:
                     entry.load(self._model)
                     self._readable.add(name)

@@ -81,7 +81,9 @@ def test_the_host_touches_a_paged_tensor_only_after_its_device_has_finished(monk
     moment.is_paged, moment.page_deviceid = True, 3
     peer.replica.checksum()
     peer.take(peer.give())
-    assert waits == [3] * 3
+    starling.Mesh.current.state.add(optimizer=peer.optimizer)
+    starling.Mesh.current.state.save()
+    assert waits == [3] * 4
 
 
 def edited(state, old, new):

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any
-
-import torch
 
 
 def is_paged(tensor: Any) -> bool:
@@ -18,6 +17,7 @@ def settled(tensor: Any) -> Any:
     Under WSL, touching managed memory while any kernel may still run is a segmentation fault.
     """
     if is_paged(tensor):
+        torch = sys.modules["torch"]
         backend: Any = getattr(torch, "accelerator", torch.cuda)  # from PyTorch 2.6 on
         backend.synchronize(tensor.page_deviceid)
     return tensor
