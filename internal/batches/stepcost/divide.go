@@ -48,13 +48,17 @@ func (d Division) include(b Batch, peers []Peer, idle int) {
 	}
 	d.Portions[slices.IndexFunc(d.Portions, func(p Portion) bool { return p.Count == most })].Count -= d.Unit
 	d.Portions[idle].Count = d.Unit
-	first := 0
+	d.retime(b, func(i int) Trainer { return peers[i].Trainer })
+}
+
+// retime completes the portions from their counts. They are consecutive ranges of the batch.
+func (d Division) retime(b Batch, trainer func(i int) Trainer) (parts int) {
 	for i, p := range d.Portions {
-		if !p.isEmpty() {
-			d.Portions[i] = peers[i].portion(b, peers[i].RangeLoad(b, first, p.Count))
-			first += p.Count
-		}
+		t := trainer(i)
+		d.Portions[i] = t.portion(b, t.RangeLoad(b, parts, p.Count))
+		parts += p.Count
 	}
+	return parts
 }
 
 // divide returns the division after which the last trainer finishes earliest, as far as a short search finds it.
@@ -90,15 +94,14 @@ const keepMargin = 1.05
 
 // lastDivision returns the division of the last step at the present speeds, if that has covered the batch.
 func lastDivision(b Batch, unit int, trainers []Trainer) (_ Division, ok bool) {
-	d, first := Division{Unit: unit}, 0
-	for _, t := range trainers {
+	d := Division{Unit: unit, Portions: make([]Portion, len(trainers))}
+	for i, t := range trainers {
 		if t.Had%unit != 0 {
 			return d, false
 		}
-		d.Portions = append(d.Portions, t.portion(b, t.RangeLoad(b, first, t.Had)))
-		first += t.Had
+		d.Portions[i].Count = t.Had
 	}
-	return d, first == b.Parts
+	return d, d.retime(b, func(i int) Trainer { return trainers[i] }) == b.Parts
 }
 
 // linearCost returns the cost of a portion that is not empty. Its first row already costs a call, which at a slow
