@@ -111,18 +111,15 @@ class Steps:
             self.begin()
             self._is_timed = False
         self._modes = self._current_modes()
-        if not self._shares and isinstance(self._step, SharedStep):
-            self._earlier = self._take_gradients()
-        if not isinstance(self._step, SharedStep):  # the batch was divided while it was read ahead
-            share = 1.0
+        if isinstance(self._step, SharedStep):
+            if not self._shares:
+                self._earlier = self._take_gradients()
+            self._step.has_all_rows = portion.is_common and (self._step.has_all_rows or not self._shares)
+            share = self._piece.share if portion.is_common else portion.share
+        else:  # the batch was divided while it was read ahead
             self._is_partial |= portion.is_divided
             self.sharing.replica.counts.missed += portion.of - len(portion.rows)
-        elif portion.is_common:
-            share = self._piece.share
-        else:
-            share = portion.share
-        if isinstance(self._step, SharedStep):
-            self._step.has_all_rows = portion.is_common and (self._step.has_all_rows or not self._shares)
+            share = 1.0
         factor = share / portion.size if self._is_sum else share
         self._weigh(roots, factor)
         self._shares.append(share)
