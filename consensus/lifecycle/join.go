@@ -177,7 +177,8 @@ func (m *Machine) noteFetched(e consensus.Fetched) {
 // handleRefetch continues with a new trainer, which holds an older model.
 func (m *Machine) handleRefetch(e consensus.Refetch) {
 	m.accessing = false // the access in flight has failed
-	m.lost = true
+	e.Whole = e.Whole && m.ending == nil && m.job != nil && !m.job.Done()
+	m.lost = !e.Whole
 	m.forgetFinal()
 	if m.ending == nil {
 		m.halted = false // the limit is reached again once the model has arrived

@@ -45,6 +45,15 @@ func TestARestartedScriptRepeatsTheLostSteps(t *testing.T) {
 	}
 }
 
+func TestARestartedScriptWithAWholeStateHasNotLostTheModel(t *testing.T) {
+	p := loneInPlace(t)
+	p.stepInPlace(60, 1)
+	p.do(consensus.Refetch{Position: 10, Whole: true})
+	if at := p.block.Clock.Position; at != 10 || p.ModelLost() {
+		t.Errorf("the script continues at %v; lost: %t", at, p.ModelLost())
+	}
+}
+
 // A script that keeps running cannot repeat its step numbers.
 func TestARollbackWithoutNeighboursLeavesAShortfall(t *testing.T) {
 	p := loneInPlace(t)

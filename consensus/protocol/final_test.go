@@ -40,6 +40,7 @@ func TestPositionsAndAgreementsAreReadBack(t *testing.T) {
 	parts := []uint64{1, 1 << 63}
 	for _, ev := range []Event{
 		Refetch{Position: 2.5},
+		Refetch{Position: 2, Whole: true},
 		Trained{Params: []float32{1}, Advance: 1.5, Saved: 7},
 		Received{From: "a", Message: Estimate{Params: []float32{1}, Position: 0.1}},
 		Received{From: "a", Message: Fragment{Kind: FragmentAsk, Position: 0.1}},

@@ -169,6 +169,9 @@ const (
 // machine fetches the model from its neighbours, or else continues with whatever the trainer now holds.
 type Refetch struct {
 	Position float64 // of the parameters that the trainer now holds, in a run with a clock
+	// Whole says that the trainer has the optimizer's state that belongs to them, and shares its batches. The machine then
+	// fetches nothing: the trainer either takes the whole state of another, or trains the lost steps again.
+	Whole bool
 }
 
 // Finish is the event that training has ended. It abandons the block in flight. A machine of recipe trickle exchanges
@@ -218,7 +221,9 @@ func (f Fetched) String() string {
 		flag("last", f.Last).String()
 }
 
-func (e Refetch) String() string { return newLine("refetch").float64("position", e.Position).String() }
+func (e Refetch) String() string {
+	return newLine("refetch").float64("position", e.Position).flag("whole", e.Whole).String()
+}
 
 func (Finish) String() string { return "finish" }
 

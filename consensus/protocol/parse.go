@@ -96,7 +96,7 @@ func (f *fields) event() Event {
 	case "restart":
 		return Restart{}
 	case "refetch":
-		return Refetch{Position: f.float64("position")}
+		return Refetch{Position: f.float64("position"), Whole: f.flag("whole")}
 	case "finish":
 		return Finish{}
 	case "mix-took":

@@ -18,6 +18,7 @@ type join struct {
 	hashed   bool          // Machine.origin is known
 	twin     protocol.Peer // a donor that began with the same parameters, if any
 	spoilt   bool          // an earlier fetch has overwritten some parameters
+	keeps    bool          // the peer continues with its own parameters; see protocol.Refetch
 	hopeless bool          // no donor is expected
 	stranded bool          // Stranded was emitted
 	progress protocol.Time // of the last part, or the start
@@ -104,7 +105,7 @@ func (m *Machine) continueJoin() {
 	if !m.join.hashed {
 		return
 	}
-	routed := m.hops() < noRoute
+	routed := m.hops() < noRoute && !m.join.keeps
 	if routed && !m.join.matched() {
 		m.join.routed = m.now
 		m.requestParts()

@@ -109,6 +109,21 @@ func TestRefetchAtAnyMoment(t *testing.T) {
 	}
 }
 
+func TestAPeerWithAWholeStateFetchesNothing(t *testing.T) {
+	for _, whole := range []bool{false, true} {
+		w := newNetwork(t, "full", 3, func(_ int, p *peer) { p.taskTime = 5 * ms })
+		p := w.peers[0]
+		w.run(second)
+		p.log = nil
+		p.handle(protocol.Refetch{Whole: whole})
+		w.run(3 * second)
+		fetched := slices.ContainsFunc(only[protocol.Fetched](p.log), func(e protocol.Fetched) bool { return e.From != "" })
+		if fetched == whole || p.AwaitsNeighbours() {
+			t.Errorf("whole %t: fetched %t, waiting %t", whole, fetched, p.AwaitsNeighbours())
+		}
+	}
+}
+
 func TestADivergedPeerFetchesTheModel(t *testing.T) {
 	for _, exchanges := range []bool{true, false} {
 		w := newNetwork(t, "full", 2, func(_ int, p *peer) { p.step *= 2 })

@@ -200,6 +200,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	case protocol.Refetch:
 		m.saved = ev.Position
 		m.refetch()
+		m.join.keeps = ev.Whole && m.join.again && !m.join.spoilt
 	case protocol.Finish:
 		m.beginFinish(ev)
 	case protocol.Leaving:
