@@ -268,3 +268,20 @@ func TestNoFaultDuringLargeCopiesStallsTheSums(t *testing.T) {
 		})
 	}
 }
+
+func TestAJoiningPeerWaitsForATrainerThatRestarts(t *testing.T) {
+	n := newNetwork(t, 1, 2, true)
+	joiner, restarted := n.peers[0], n.peers[1]
+	joiner.head = Head{Step: 5}
+	n.agenda = slices.DeleteFunc(n.agenda, func(a action) bool { return a.at == 0 })
+	n.step(restarted, Detach{})
+	n.begin(joiner, 3)
+	n.after(10*patience, func() {
+		if joiner.head.Step != 5 {
+			t.Errorf("the joining peer has gone on to step %d", joiner.head.Step)
+		}
+		n.begin(restarted, 1)
+	})
+	n.run()
+	n.requireMissed(0)
+}

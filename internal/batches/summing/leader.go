@@ -20,7 +20,16 @@ func (m *Machine) isNextLeader() bool {
 	first := m.find(func(l *link) bool { return l.Head == m.self.Head && l.follows() })
 	isStarting := func(l *link) bool { return l.Head.Chain == 0 }
 	allBegun := len(m.group) > len(m.view.Peers) && m.find(isStarting) == nil
-	return first == m.self && (m.self.Last != nil || allBegun || m.passed(m.round.opened.Add(patience)))
+	hasWaited := m.self.Last != nil || allBegun || m.passed(m.round.opened.Add(patience))
+	return first == m.self && hasWaited && !m.awaitsDonor()
+}
+
+// awaitsDonor reports whether this peer has joined without an optimizer's state, and another peer's trainer is about to
+// return, perhaps with one. A step in the meantime would leave the path of one machine, and yet beat an early state.
+func (m *Machine) awaitsDonor() bool {
+	lacksState := m.self.Head.Step > 0 && m.self.Head.Depth == 0
+	isLoading := func(l *link) bool { return l.Training && l.Phase == Absent && !l.silent }
+	return lacksState && m.find(isLoading) != nil && !m.passed(m.round.opened.Add(hungAfter))
 }
 
 func (m *Machine) resign() {

@@ -228,6 +228,7 @@ func (m *Machine) setView(v View) {
 	}
 	m.view = v
 	m.self.Speaks = v.Speaks
+	m.self.Training = v.Training
 	m.listLinks()
 }
 

@@ -220,6 +220,7 @@ type Status struct {
 	MinBits   gradient.Bits `json:",omitempty"` // see Config
 	WantsSolo string        `json:",omitempty"` // why it asks the leader for a Solo
 	Speaks    bool          `json:",omitempty"` // see View
+	Training  bool          `json:",omitempty"` // likewise; false at release 0.5.0
 	Rates     *[]Rate       `json:",omitempty"`
 	Contact   Contact       `json:",omitzero"` // the only field that differs between its links
 
