@@ -49,7 +49,7 @@ func (l *loop) hasModel() bool { return !l.machine.Fetching() && !l.machine.Mode
 // onParametersLost makes the machine fetch the model again, unless the run is ending.
 func (l *loop) onParametersLost() {
 	if l.trains() {
-		l.step(consensus.Refetch{Position: l.external.SavedPosition()})
+		l.step(consensus.Refetch{Position: l.external.SavedPosition(), Whole: l.external.FollowsScript()})
 	} else {
 		l.leaveWithoutModel()
 	}

@@ -10,10 +10,14 @@ import (
 )
 
 // saveScriptResult applies the tensors that the script changed after its last step to the final checkpoint. The script
-// may write them until it exits, long after that checkpoint was saved.
-func (l *loop) saveScriptResult() error {
+// may write them until it exits, long after that checkpoint was saved. If its loop was interrupted, the checkpoint
+// must stay the state from which that continues.
+func (l *loop) saveScriptResult(interrupted bool) error {
 	path := l.external.ResultPath()
 	defer os.Remove(path)
+	if interrupted {
+		return nil
+	}
 	changes, err := checkpoint.IndexModel(path)
 	if errors.Is(err, fs.ErrNotExist) || l.store == nil || l.err != nil || l.stopReason == reasonKilled {
 		return nil
@@ -35,4 +39,9 @@ func (l *loop) saveScriptResult() error {
 	}
 	l.options.Say("checkpoint %s now holds the weights that the script ended with", loaded.Name)
 	return nil
+}
+
+// interruptsLoop reports whether the script is still in a loop that has yet to reach its total.
+func (l *loop) interruptsLoop() bool {
+	return l.external.HasTrainer() && l.machine.Position() < float64(l.external.Total())
 }

@@ -22,6 +22,9 @@ type Role struct {
 	Speaks  bool `json:"speaks"`
 	Trained bool `json:"trained"` // its script has completed its training, even if it has failed afterwards
 	Agreed  int  `json:"agreed"`  // the peers that have confirmed its final model, including itself
+	// Exact says that its script has itself reached the state of one machine after the run's last step. The script of a
+	// peer that has only fetched the final model lacks the log and the best model.
+	Exact bool `json:"exact,omitempty"`
 }
 
 // speaking is zero without worker.speakers.
@@ -125,5 +128,12 @@ func (l *loop) role() *Role {
 	if l.speaker == nil {
 		return nil
 	}
-	return &Role{Speaks: l.speaker.Speaks(), Trained: l.external.Completed(), Agreed: len(l.machine.Confirmed())}
+	last := uint64(l.machine.Position())
+	if final := l.machine.Final(); final != nil && final.StoppedAt > 0 {
+		last = final.StoppedAt
+	}
+	return &Role{
+		Speaks: l.speaker.Speaks(), Trained: l.external.Completed(), Agreed: len(l.machine.Confirmed()),
+		Exact: last > 0 && l.report.ScriptedSteps() == last,
+	}
 }

@@ -161,7 +161,8 @@ func (l *loop) shutDown() (Result, error) {
 		if result.Params == nil && (!l.hasModel() || l.hasDiverged() || errors.Is(l.err, errModelLost)) {
 			why = "" // the script holds these parameters, and must not save them as its result
 		}
-		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult())
+		interrupts := l.interruptsLoop()
+		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult(interrupts))
 	}
 	if errs = append(errs, awaitMesh()); l.releaseBuffers != nil {
 		l.releaseBuffers()

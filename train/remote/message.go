@@ -63,6 +63,7 @@ type Message struct {
 	Bytes   int64   `json:"bytes,omitempty"`
 	Offsets []int64 `json:"offsets,omitempty"`
 	Path    string  `json:"path,omitempty"`
+	First   bool    `json:"first,omitempty"` // save: the model has no steps yet
 
 	InPlace bool          `json:"in_place,omitempty"` // attach: the client supports it; welcome: it is in use
 	Reader  bool          `json:"reader,omitempty"`   // likewise, for a reader and the message add
@@ -113,6 +114,8 @@ type Place struct {
 	Gain    float64  `json:"gain,omitempty"`    // factor on the learning rate
 	Portion *Portion `json:"portion,omitempty"` // set only by agents of release 0.4.0
 	Missing *Parts   `json:"missing,omitempty"` // that no peer has trained; nil: unknown
+	// Diverted says that this agent's last step was not on the script's own batch, so no earlier state leads here.
+	Diverted bool `json:"diverted,omitempty"`
 }
 
 // Limit is a client's bound on the gain.
@@ -146,11 +149,23 @@ type Batch struct {
 	Missed       uint64 `json:"missed,omitempty"`   // rows that the run's sums have lacked so far
 	// CannotSkip says that the client's loop takes every step from its first, so it cannot return after a restart.
 	CannotSkip bool `json:"cannot_skip,omitempty"`
+	// Methods is zero for a client of release 0.5.0 or earlier.
+	Methods Methods `json:"methods,omitzero"`
 
 	// The agent ignores these fields, which clients of release 0.4.0 send.
 	Whole    bool    `json:"whole,omitempty"`    // it has trained the whole batch in place of its Portion
 	Work     float64 `json:"work,omitempty"`     // seconds in forward and backward passes
 	Momentum float64 `json:"momentum,omitempty"` // the share of the previous update that its optimizer keeps
+}
+
+// Methods counts the steps of the run's clock by how they have led to a client's state. It covers the steps of other
+// peers whose state the client has taken, and those from before a restart.
+type Methods struct {
+	Sums       int `json:"sums"`        // the gradient was a sum over peers
+	Rounded    int `json:"rounded"`     // the sums that were compressed
+	FewestBits int `json:"fewest_bits"` // of any sum
+	Alone      int `json:"alone"`       // one peer trained the script's whole batch
+	Averaged   int `json:"averaged"`    // all others
 }
 
 // Portion is the range of the next batch that a client trains: Count of its Of equal parts, from index First on.

@@ -19,12 +19,23 @@ func (t *Trainer) SaveState(w io.Writer) error {
 // SaveStateAt is SaveState, but the client may instead write up to room bytes to the start of the file at path, which
 // is faster. It returns their number, or 0 if the state has gone to w.
 func (t *Trainer) SaveStateAt(w io.Writer, path string, room int64) (inFile int64, err error) {
+	return t.save(w, Message{Kind: "save", Path: path, Bytes: room})
+}
+
+// SaveFirstState is SaveState for a peer that has neither trained nor fetched any step.
+func (t *Trainer) SaveFirstState(w io.Writer) error {
+	_, err := t.save(w, Message{Kind: "save", First: true})
+	return err
+}
+
+func (t *Trainer) save(w io.Writer, request Message) (inFile int64, err error) {
+	room := request.Bytes
 	if t.link.spooled != nil {
 		_, err := io.Copy(w, io.NewSectionReader(t.link.spooled, 0, math.MaxInt64))
 		return 0, err
 	}
 	to := &sink{kind: "state", size: anySize, w: w}
-	if err := t.link.askInto(Message{Kind: "save", Path: path, Bytes: room}, to); err != nil {
+	if err := t.link.askInto(request, to); err != nil {
 		return 0, t.explain(err)
 	}
 	if to.inFile < 0 || to.inFile > room {

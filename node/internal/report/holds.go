@@ -38,6 +38,7 @@ type scriptLimits struct {
 func (r *Reporter) Limits(block worker.Result) {
 	r.hold = cmp.Or(block.Hold, r.hold)
 	r.missed = cmp.Or(block.Missed, r.missed)
+	r.usage.adopt(block.Methods)
 	r.seen = cmp.Or(block.Seen, r.seen)
 	noGain := block.Course.MaxGain == 1
 	usesGain := r.averaged && r.usage.averaged > 0 && !r.usage.followsScript()

@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/notice"
+	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 )
 
@@ -16,6 +18,7 @@ type usage struct {
 	recent []summing.Report // of the last blocks
 	totals map[consensus.Peer]namedUsage
 
+	// These count from the agent's start, unless a script reports the history of its state.
 	sums     summing.Sums // a block may have several
 	alone    int          // blocks of a solo
 	averaged int          // blocks of whole batches that were averaged with other peers
@@ -57,6 +60,15 @@ func (u *usage) count(last summing.Report, hasAveraged bool) {
 	}
 }
 
+// adopt replaces the counts by those of a script, if it has reported any.
+func (u *usage) adopt(m worker.Methods) {
+	if m != (worker.Methods{}) {
+		u.sums = summing.Sums{All: m.Sums, Rounded: m.Rounded, FewestBits: gradient.AtLeast(m.FewestBits)}
+		u.alone = m.Alone
+		u.averaged = m.Averaged
+	}
+}
+
 // last returns the report of the last block, or the zero one.
 func (u *usage) last() (last summing.Report) {
 	if len(u.recent) > 0 {
@@ -76,6 +88,14 @@ func (u *usage) sharedAll() bool { return u.sums.All > 0 && u.averaged == 0 }
 
 // SharesBatches reports whether the peer has shared its last batch, or trained it in a solo.
 func (r *Reporter) SharesBatches() bool { return r.usage.followsScript() }
+
+// ScriptedSteps returns the steps on the script's own batches that have led to its state, or 0 if any other has.
+func (r *Reporter) ScriptedSteps() uint64 {
+	if r.usage.averaged > 0 {
+		return 0
+	}
+	return uint64(max(r.usage.sums.All+r.usage.alone, 0))
+}
 
 // IsSolo returns observe.Progress.Solo.
 func (r *Reporter) IsSolo() bool { return r.usage.last().Solo != "" }
@@ -106,6 +126,8 @@ func (r *Reporter) printUsage() {
 
 func (u *usage) method() string {
 	switch {
+	case u.sums.All == 0 && u.averaged == 0 && u.alone > 0:
+		return "exact: one peer trained each whole batch"
 	case u.sums.All == 0:
 		return "approximate: the peers averaged their models"
 	case u.averaged > 0:

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 )
 
@@ -56,4 +57,21 @@ func TestTheRowsShowTheLastStepsAndTheSummaryTheWorst(t *testing.T) {
 	expect("compressed: 2 of 13 sums of gradients had as few as 8 bits", row)
 	r.Sharing(summing.Report{Division: protocol.Division{Obstacle: "a reason"}})
 	expect("approximate: the peers shared 13 steps", "")
+}
+
+func TestTheMethodCoversTheStepsBeforeARestart(t *testing.T) {
+	t.Parallel()
+	for want, history := range map[string]worker.Methods{
+		"exact: the peers summed their gradients in float32": {Sums: 9, FewestBits: 32},
+		"exact: one peer trained each whole batch":           {Alone: 9},
+		"compressed: 4 of 9 sums":                            {Sums: 9, Rounded: 4, FewestBits: 8},
+		"approximate: the peers shared 5 steps":              {Sums: 5, Averaged: 4, FewestBits: 32},
+	} {
+		u := usage{sums: summing.Sums{All: 1, FewestBits: gradient.Exact}} // since the agent's start
+		u.adopt(history)
+		u.adopt(worker.Methods{}) // a block without a report
+		if got := u.method(); !strings.HasPrefix(got, want) {
+			t.Errorf("%+v: got %q, want %q", history, got, want)
+		}
+	}
 }

@@ -11,6 +11,19 @@ import (
 // reasonFinished tells a script that the run's clock has reached its total.
 const reasonFinished = "finished"
 
+// The kinds of steps in a run with a clock. They are 0 before the first.
+const (
+	scriptedStep = iota + 1 // it was on the script's own batch
+	divertedStep            // it was on a batch of this peer, whose result the peers average
+)
+
+func kindOf(done remote.Step) int32 {
+	if done.Batch.Position > 0 {
+		return scriptedStep
+	}
+	return divertedStep
+}
+
 // placeOf returns the place at which a block begins.
 func (d *driver) placeOf(job consensus.Train) remote.Place {
 	place := d.position.place()
@@ -31,6 +44,7 @@ func (d *driver) current(place remote.Place) remote.Place {
 		d.told = max(d.told, *place.Clock)
 	}
 	place.Clock, place.Advance, place.Gain = new(d.told), max(place.Advance, 1), max(place.Gain, 1)
+	place.Diverted = d.status.lastStep.Load() == divertedStep
 	if total := d.status.total.Load(); total == 0 { // the block may have been planned for an earlier trainer
 		place.Gain = 1
 	} else {
@@ -61,6 +75,7 @@ func (d *driver) recordCourse(r *Result, done remote.Step) {
 		recordEpoch(r, done.Epoch)
 		r.From = min(done.From, done.Total)
 		recordBatch(r, done.Batch)
+		d.status.lastStep.Store(kindOf(done))
 	}
 }
 
@@ -81,5 +96,6 @@ func recordBatch(r *Result, b remote.Batch) {
 		r.Course.Layout = layout
 		r.Step = float64(min(b.Position, cmp.Or(r.Course.Total, protocol.MaxPosition)))
 		r.Missed = b.Missed
+		r.Methods = b.Methods
 	}
 }

@@ -81,6 +81,9 @@ func (d *driver) stage(match func(tensor.Spec) bool) error {
 func (d *driver) stageState(reserved *checkpoint.Reserved) (*checkpoint.Staged, error) {
 	var inFile int64
 	data, err := d.spool.Into(reserved).Write(func(w io.Writer) (err error) {
+		if d.position.place().Step == 0 {
+			return d.trainer.SaveFirstState(w)
+		}
 		path, room := reserved.Room()
 		inFile, err = d.trainer.SaveStateAt(w, path, room)
 		return err
@@ -195,11 +198,19 @@ func (d *driver) loadState() error {
 	return d.saved.Data.Read(func(r *io.SectionReader) error { return d.trainer.RestoreState(d.saved.Step, r, r.Size()) })
 }
 
+// byeWithState returns the goodbye of a trainer if that has a state, or nil.
+func byeWithState(cause error) *remote.Bye {
+	if bye, ok := errors.AsType[*remote.Bye](cause); ok && (bye.State != nil || bye.Spooled) {
+		return bye
+	}
+	return nil
+}
+
 // saveByeState keeps the state that a trainer sent when it disconnected.
 func (d *driver) saveByeState(cause error) {
 	step := d.position.place().Step
-	var bye *remote.Bye
-	if !errors.As(cause, &bye) || bye.State == nil && !bye.Spooled || step < d.saved.Step {
+	bye := byeWithState(cause)
+	if bye == nil || step < d.saved.Step {
 		return
 	}
 	write := checkpoint.Bytes("", bye.State).Write

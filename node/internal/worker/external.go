@@ -173,11 +173,17 @@ func (e *External) CaptureFirst() { e.signals.captureFirst.Store(true) }
 // SavedPosition returns the position of the parameters to which a trainer that trains in place is rolled back.
 func (e *External) SavedPosition() float64 { return e.status.savedAt.Load() }
 
+// FollowsScript reports whether the last step of any trainer was on the script's own batch.
+func (e *External) FollowsScript() bool { return e.status.lastStep.Load() == scriptedStep }
+
 // Total returns the steps that the trainer has declared, or 0 if it does not follow the run's clock.
 func (e *External) Total() uint64 { return e.status.total.Load() }
 
 // HasParameters reports whether the current parameters can be reached. In place, that needs an attached trainer.
-func (e *External) HasParameters() bool { return !e.model.InPlace || e.status.attached.Load() != nil }
+func (e *External) HasParameters() bool { return !e.model.InPlace || e.HasTrainer() }
+
+// HasTrainer reports whether one is attached.
+func (e *External) HasTrainer() bool { return e.status.attached.Load() != nil }
 
 // Identity returns the identity for a checkpoint.
 func (e *External) Identity() tensor.Identity {

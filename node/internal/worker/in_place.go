@@ -164,6 +164,10 @@ func (p *inPlace) leave(cause error) {
 	if !p.stale || !p.trainer.Retained() {
 		return
 	}
+	// Without its optimizer's state the script would leave the path of one machine. The saved state leads here again.
+	if p.status.lastStep.Load() == scriptedStep && !p.trainer.Left() && byeWithState(cause) == nil {
+		return
+	}
 	err := p.check()
 	if err == nil {
 		err = p.stageTensors(p.spool, anyTensor)

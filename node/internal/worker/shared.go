@@ -93,6 +93,7 @@ type status struct {
 	longestStep atomic.Int64                   // in nanoseconds
 	total       atomic.Uint64                  // see External.Total
 	savedAt     atomicFloat                    // position.model when the tensors were last saved
+	lastStep    atomic.Int32                   // the kind of the last step of any trainer; see kindOf
 }
 
 func (s *status) longest() time.Duration { return time.Duration(s.longestStep.Load()) }

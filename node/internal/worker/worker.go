@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/train/remote"
 )
 
 // Worker trains one block at a time on its own goroutine.
@@ -91,7 +92,12 @@ type Result struct {
 	From   uint64 // see remote.Step
 	Missed uint64 // see remote.Batch
 	Seen   uint64 // see remote.Epoch
+
+	Methods Methods // zero unless a script has reported them
 }
+
+// Methods counts the steps that have led to a script's state, by how they were taken.
+type Methods = remote.Methods
 
 // isOver reports whether a script's block must end. After a shared step, only the machine knows the next position.
 func (r Result) isOver() bool { return r.Last || r.Step > 0 }
