@@ -323,6 +323,18 @@ var python = []Entry{
 		"Export the model from the agent's checkpoint, or from another peer.",
 	},
 	{
+		"does not pass to a joining peer", "A registered dict or list is too large, or holds objects that cannot be sent.",
+		"Keep only numbers, text and tensors in it, or take the script's result from a peer that has seen the whole run.",
+	},
+	{
+		"this peer has missed the best checkpoint", "The peer was absent at that step, and has not received those weights.",
+		"Take the files of another peer.",
+	},
+	{
+		"of the run cannot be restored", "A part of the training state does not fit the objects of this script.",
+		"Run the same script and library versions at every peer, or begin anew with --fresh.",
+	},
+	{
 		"the non-persistent buffer",
 		"The script made other values than those with which the model was trained, and got those.",
 		"If each peer needs its own values, give the buffer the policy keep.",

@@ -115,7 +115,7 @@ class Group(Mesh):
             return super().push(loss, steps)
         with self._closing_on_error():
             self._holdings.reshard()
-            steps = max(steps, int(self.session.divided))
+            steps = max(steps, int(self.session.is_scripted))
             if steps and self.session.sharing is not None:  # it has collectives, which cannot wait for rank 0's turn
                 self.session.sharing.exchange_state()
             loss, self.session.loss = self.session.loss if loss is None else loss, None
@@ -126,6 +126,7 @@ class Group(Mesh):
                 self._holdings.model.give()
                 self._holdings.model.before_turn(steps)
                 self.session.before_turn(steps)
+                self.session.training.before_turn(steps)
                 return self._follower.arrive(own)
             arrivals = [own, *self._expect("step")]
             if (update := self._update()) is not None:  # only now can no collective block the device

@@ -17,6 +17,7 @@ from ._frameworks import callbacks
 from ._frameworks.huggingface import evaluation
 from ._frameworks.huggingface.batches import TrainerBatches, layout_of, obstacle
 from ._frameworks.huggingface.clock import TrainerClock, can_follow
+from ._frameworks.huggingface.resuming import Resuming
 from ._hooks import trainer as trainer_hooks
 from ._summing.sharing import decline
 from .mesh import Mesh
@@ -64,14 +65,15 @@ class MeshCallback(TrainerCallback):
         self._engine: trainer_hooks.Overrides | None = None  # of DeepSpeed's optimizer
         self._clock: TrainerClock | None = None
         self._batches: TrainerBatches | None = None
+        self._resuming: Resuming | None = None
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()  # the Trainer has no event for a failed train()
-        resumed = state.global_step > 0
+        resumed = int(state.global_step)
         self.mesh = callbacks.join(given["model"], [given["optimizer"]], resumed, self._with_vocabulary(given))
         self._after_joining()
         self._overflows = callbacks.Overflows(getattr(given["optimizer"], "scaler", None), given["model"], self.mesh)
-        callbacks.adopt_shares(given["train_dataloader"], skips=resumed and not args.ignore_data_skip)
+        callbacks.adopt_shares(given["train_dataloader"], skips=resumed > 0 and not args.ignore_data_skip)
         trainer = trainer_hooks.find(Trainer)
         if trainer is not None:
             self._overrides = trainer_hooks.Overrides(trainer)
@@ -85,6 +87,8 @@ class MeshCallback(TrainerCallback):
             if has_engine:
                 self._engine = trainer_hooks.Overrides(given["optimizer"].optimizer)
                 self._engine.wrap("step", partial(self._clock.step_engine, given["optimizer"]))
+            if self._overrides:
+                self._resuming = Resuming(self.mesh, trainer, self._overrides, self._clock)
             if self._overrides and can_divide(self.mesh, self._policies):
                 evaluation.divide(self.mesh, trainer, self._overrides)
             if self._overrides and self.mesh.session.decision.applies:
@@ -93,10 +97,13 @@ class MeshCallback(TrainerCallback):
         if self._overrides:
             self._overrides.record_losses()
         if self._overrides and (self.mesh.stopped or callbacks.has_finished(self.mesh)):
-            self._overrides.withhold_batches()  # the Trainer would take one step before it reads the flag
             control.should_training_stop = True
 
     def on_epoch_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
+        if self._resuming:
+            self._resuming.begin_epoch(self, state, control)
+        if self._overrides and control.should_training_stop:
+            self._overrides.withhold_batches()  # the Trainer would take one step before it reads the flag
         if self._batches:
             self._batches.begin_pass()
             if self._batches.common_order:
@@ -114,6 +121,8 @@ class MeshCallback(TrainerCallback):
 
     def on_step_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         loss = self._overrides.take_loss() if self._overrides else None
+        if self._resuming:
+            self._resuming.history.end_step(loss)
         was_skipped = getattr(given["optimizer"], "step_was_skipped", False)  # never true if fused
         if not self._clock and self._overflows.skipped(was_skipped):  # the Trainer's total includes such steps
             callbacks.skip(self.mesh)
@@ -122,17 +131,15 @@ class MeshCallback(TrainerCallback):
         if self._clock:
             self._clock.after_step(state, control, loss, self.mesh.data.of)
         if self.mesh.stopped:
-            control.should_training_stop = True
-            if args.save_strategy == "steps":  # the end of the epoch follows, where other strategies save
-                control.should_save = True
-            if args.load_best_model_at_end and args.eval_strategy == "steps":
-                control.should_evaluate = True
+            self._stop(args, control)
         elif state.global_step >= state.max_steps:
             self.mesh.close()  # the last evaluation and checkpoint get the final average
 
     def on_epoch_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         if self._clock:
             self._clock.after_pass(state, control)
+        if self._resuming:
+            self._resuming.end_epoch(state, control)
 
     def on_log(self, args: Any, state: Any, control: Any, logs: Any = None, **given: Any) -> None:
         if hasattr(self, "mesh"):  # evaluate() may precede train()
@@ -142,9 +149,22 @@ class MeshCallback(TrainerCallback):
         state.global_step = int(state.global_step)
         if self._clock and not self.mesh.session.decision.applies:
             self._clock.after_training(state)
+        if self._resuming and not self.mesh.session.stopped:
+            self._resuming.checkpoints.complete()
         self._release()
         self.mesh.close()
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)
+
+    def _stop(self, args: Any, control: Any) -> None:
+        """End training at the agent's request. A run that will resume gets no score that it would lack otherwise."""
+        control.should_training_stop = True
+        is_paused = callbacks.is_paused(self.mesh)
+        if args.save_strategy == "steps":  # the end of the epoch follows, where other strategies save
+            if self._resuming:
+                self._resuming.checkpoints.is_extra = is_paused and not control.should_save
+            control.should_save = True
+        if args.load_best_model_at_end and args.eval_strategy == "steps" and not is_paused:
+            control.should_evaluate = True
 
     def _defer_stop(self, trainer: Any, after_step: Callable[..., None], *args: Any, **options: Any) -> None:
         """Train on although a callback asks to stop, unless this peer decides."""
@@ -185,4 +205,4 @@ class MeshCallback(TrainerCallback):
                 overrides.release()
         if self._clock:
             self._clock.gain.after_step()
-        self._overrides = self._engine = self._clock = self._batches = None
+        self._overrides = self._engine = self._clock = self._batches = self._resuming = None

@@ -13,9 +13,12 @@ from ._evaluation.division import can_divide
 from ._frameworks import callbacks
 from ._frameworks.lightning import evaluation
 from ._frameworks.lightning.batches import LightningBatches, obstacle
+from ._frameworks.lightning.checkpoints import Checkpoints
 from ._frameworks.lightning.clock import LightningClock, can_follow
+from ._frameworks.lightning.history import History
 from ._hooks import fit_loop
 from ._hooks.trainer import Overrides
+from ._restore.parts import Held
 from ._session.generators import global_states
 from ._summing.sharing import SEVERAL_GRADIENTS, decline
 from .mesh import Mesh
@@ -67,18 +70,19 @@ class MeshCallback(_Callback):
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None
         self._batches: LightningBatches | None = None
+        self._checkpoints: Checkpoints | None = None
         self._overrides: list[Overrides] = []
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the connection when a script copies or pickles its Trainer."""
         kept = {name: value for name, value in vars(self).items() if name not in ("mesh", "_overflows")}
-        return kept | {"_clock": None, "_batches": None, "_overrides": []}
+        return kept | {"_clock": None, "_batches": None, "_checkpoints": None, "_overrides": []}
 
     def on_fit_start(self, trainer: Any, module: Any) -> None:
         self._generators = global_states()
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
-        self.mesh = callbacks.join(module, trainer.optimizers, trainer.global_step > 0, self._options)
+        self.mesh = callbacks.join(module, trainer.optimizers, int(trainer.global_step), self._options)
         self.steps = trainer.global_step
         self._overflows = callbacks.Overflows(getattr(trainer.precision_plugin, "scaler", None), module, self.mesh)
         self._losses, self._partial_epoch = [], False
@@ -86,6 +90,7 @@ class MeshCallback(_Callback):
         changed = self._prepare_loaders(trainer)
         if self.mesh.session.clock.reading.clocked and can_follow(trainer):
             self._clock = LightningClock(self.mesh.session, trainer)
+            self._add_history(trainer)
             loader, *others = _loaders(trainer)
             self.mesh.session.clock.learn_rows(rows_of(loader) * trainer.accumulate_grad_batches * self.mesh.ranks)
             if self.mesh.session.decision.applies:
@@ -99,6 +104,7 @@ class MeshCallback(_Callback):
         if changed and self.mesh.peer and not restored:
             fit_loop.restart_epoch(trainer)
         if self.mesh.stopped or callbacks.has_finished(self.mesh):
+            self.mesh.session.training.settle()
             _stop(trainer)
 
     def on_train_epoch_start(self, trainer: Any, module: Any) -> None:
@@ -125,20 +131,28 @@ class MeshCallback(_Callback):
             self._losses.append(mean * trainer.accumulate_grad_batches)  # Lightning has divided by it
         if int(trainer.global_step) == self.steps:
             return  # gradients accumulate
+        if self.mesh.session.training.repeats:
+            self._take_state_again(trainer)
+            self.mesh.step()
         # Lightning also counts skipped steps.
-        if not module.automatic_optimization or not self._overflows.skipped(not self._has_gradients):
+        elif not module.automatic_optimization or not self._overflows.skipped(not self._has_gradients):
             self.mesh.step(sum(self._losses) / len(self._losses) if self._losses else None)
             if self.mesh.peer and trainer.log_every_n_steps and self.mesh.steps % trainer.log_every_n_steps == 0:
                 callbacks.report(self.mesh, trainer.callback_metrics)
         else:
             callbacks.skip(self.mesh)
         last = self._clock is not None and self._clock.after_step()
+        if self.mesh.session.training.repeats and last:  # the run has ended with the step of a state
+            self._take_state_again(trainer)
+        self.mesh.session.training.settle()
         self.steps = int(trainer.global_step)
         self._losses, self._has_gradients = [], False
         ends_epoch = trainer.is_last_batch or index + 1 == trainer.num_training_batches
         last |= 0 < trainer.max_steps <= self.steps or ends_epoch and trainer.current_epoch + 1 == trainer.max_epochs
         if self.mesh.stopped:
             self._partial_epoch = not ends_epoch
+            if self._checkpoints:
+                self._checkpoints.is_extra = callbacks.is_paused(self.mesh) and not ends_epoch
             _stop(trainer)
         elif last:
             self.mesh.close()  # the last validation and checkpoint get the final average
@@ -154,12 +168,24 @@ class MeshCallback(_Callback):
 
     def on_train_end(self, trainer: Any, module: Any) -> None:
         self.mesh.close()
+        if self._checkpoints and not self.mesh.session.stopped:
+            self._checkpoints.complete()
         self._release()
 
     def on_exception(self, trainer: Any, module: Any, exception: BaseException) -> None:
         if hasattr(self, "mesh"):
             self.mesh.close(exception)
         self._release()
+
+    def _add_history(self, trainer: Any) -> None:
+        self._checkpoints = Checkpoints(self.mesh, trainer)
+        self.mesh.session.training.add("figures", Held(History(trainer)))
+        self.mesh.session.training.add("best models", Held(self._checkpoints))
+
+    def _take_state_again(self, trainer: Any) -> None:
+        session = self.mesh.session
+        session.training.repeat(session.clock.origin + int(trainer.global_step))
+        session.training.settle()
 
     def _follow_speaker(self, trainer: Any) -> None:
         loop = trainer.fit_loop
@@ -173,7 +199,7 @@ class MeshCallback(_Callback):
     def _defer_stop(self, trainer: Any, end: Callable[..., None], *args: Any) -> None:
         """Train on although a callback asks to stop, unless this peer decides."""
         end(*args)
-        if trainer.should_stop and self.mesh.session.decision.defers():
+        if trainer.should_stop and (self.mesh.session.training.repeats or self.mesh.session.decision.defers()):
             trainer.should_stop = False
 
     def _share(self, trainer: Any) -> bool:
@@ -191,6 +217,9 @@ class MeshCallback(_Callback):
     def _release(self) -> None:
         while self._overrides:
             self._overrides.pop().release()
+        checkpoints, self._checkpoints = self._checkpoints, None
+        if checkpoints:
+            checkpoints.release()
         batches, self._batches = self._batches, None
         if batches:
             batches.release()

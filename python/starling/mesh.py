@@ -107,6 +107,7 @@ class Mesh:
             raise Stopped
         if previous is not None and same_agent:
             self.session.clock.continue_from(previous.session.clock)
+            self.session.training.counts.load_state_dict(previous.session.training.counts.state_dict())
         self.session.succession = Succession(previous, self)
         own = own_agent.at(self.session.address)
         try:
@@ -155,7 +156,7 @@ class Mesh:
         if self.active and self.session.late.is_capturing():
             raise Refused("model", CAPTURED)
         self.session.slowdown.end_step()
-        steps = max(steps, int(self.session.divided))  # the other peers count it, whatever the optimizer has done here
+        steps = max(steps, int(self.session.is_scripted))
         if self.session.sharing is not None and self.session.sharing.loads:
             loss = self.session.loss = None
         try:
@@ -163,6 +164,7 @@ class Mesh:
         except Refused as error:
             self.close(error)
             raise
+        steps = self.session.training.before_turn(steps)
         if self.session.clock.reading.finished:
             return None
         if self.connection.link is not None and self.connection.waits:  # somebody interrupted that, as in a notebook

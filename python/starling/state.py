@@ -19,7 +19,7 @@ PLACES = "devices of "  # precedes the key of the entry whose tensors it places
 
 
 class State:
-    """Optimizers, schedulers, samplers: whatever has state_dict and load_state_dict."""
+    """Optimizers, schedulers, samplers: whatever has state_dict and load_state_dict, and plain dicts and lists."""
 
     def __init__(self, model: Model) -> None:
         self._model = model
@@ -34,7 +34,7 @@ class State:
     def add(self, **parts: Any) -> None:
         """Save these too from now on, and let them continue if they were saved before."""
         for name, part in parts.items():
-            self._parts[name] = saved_as(part)
+            self._parts[name] = Plain(part) if type(part) in (dict, list) else saved_as(part)
             if hasattr(part, "param_groups"):
                 self._parts[f"settings of {name}"] = Settings(part)
                 if self._copies is not None:
@@ -131,6 +131,26 @@ def _continue(part: Any, state: dict[str, Any]) -> None:
     if planned != getattr(scheduler, "base_lrs", None):
         why = "the scheduler that was saved goes on; starling exec --fresh begins anew"
         log.warning("lr was edited to %s and is still %s: %s", planned, scheduler.base_lrs, why)
+
+
+class Plain:
+    """A dict or a list of the script, whose content is replaced in place."""
+
+    def __init__(self, value: Any) -> None:
+        self._value = value
+
+    def state_dict(self) -> dict[str, Any]:
+        """Return the content."""
+        return {"content": self._value}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        """Replace it."""
+        content = type(self._value)(state["content"])
+        self._value.clear()
+        if isinstance(content, dict):
+            self._value.update(content)
+        else:
+            self._value.extend(content)
 
 
 class Settings:

@@ -72,8 +72,9 @@ class Peer:
     def __init__(self, model, optimizer):
         self.model, self.optimizer, self.average = model, optimizer, Average(model)
         kind = sharded.kind_for(list(model.parameters()), [optimizer])
-        self.replica = kind(starling.session(model), lambda: [optimizer])
-        self.replica.parts["average"] = self.average
+        mesh = starling.session(model)
+        mesh.session.training.add("average", self.average)
+        self.replica = kind(mesh, lambda: [optimizer])
 
     def give(self):
         """Return the bytes that the agent gets. They are empty at the other ranks."""

@@ -20,6 +20,7 @@ log = logging.getLogger("starling")
 COPY = os.environ.get("STARLING_COPY", "")  # empty if the peer trains in a folder of the user
 
 _announced: list[str] = []
+_restricted: set[type] = set()
 
 
 def may_write(path: Any) -> bool:
@@ -35,12 +36,18 @@ def may_write(path: Any) -> bool:
     return speaks
 
 
+def is_restricted(path: Any) -> bool:
+    """Report whether the trainers leave a path alone at this peer. Only starling run makes them do that."""
+    return bool(_restricted) and not may_write(path)
+
+
 def restrict(cls: type, methods: str, path_of: Callable[[dict[str, Any]], Any]) -> None:
     """Make some methods do nothing unless the peer may write. path_of gets their arguments by name."""
 
     def write(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
         return original(*args, **options) if may_write(path_of(by_name(original, args, options))) else None
 
+    _restricted.add(cls)
     for name in methods.split():
         around(cls, name, write)
 

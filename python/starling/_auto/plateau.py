@@ -56,8 +56,7 @@ class Plateaus:
         if after == before or key is None or mesh is None or not mesh.session.decision.applies:
             return
         if mesh.session.decision.defers():
-            if not mesh.session.shares:  # or else it has the speaker's model, and must decide alike in the same step
-                self._write(scheduler, before)
+            self._write(scheduler, before)
         elif board.speaks():
             self._applied[key] = after
             board.post(key, after, version=int(mesh.session.clock.reading.position))

@@ -26,6 +26,7 @@ class Reading(NamedTuple):
     sharing: bool = False  # the run's settings let its peers share batches
     sums: bool = False  # the agent sums their gradients
     skips_turns: bool = False  # it needs no turn after each shared step
+    diverted: bool = False  # this peer's last step was not on the script's own batch
 
 
 class Clock:
@@ -54,6 +55,7 @@ class Clock:
         self._from = 0  # the steps that the script has taken before the run began, until the agent has been told
         self.rows = 0  # in an iteration of the loop, if known
         self.unit = Unit()
+        self._held_at: int | None = None  # see hold_at
 
     @property
     def declares_total(self) -> bool:
@@ -64,7 +66,17 @@ class Clock:
     def progress(self) -> float:
         """The run's position, in iterations of this loop."""
         unreported = self.unit.unreported * self.unit.run.stride if self.unit.run else 0
-        return (self.reading.position - self.origin + unreported) / self.unit.scale
+        position = self.reading.position if self._held_at is None else self._held_at
+        return (position - self.origin + unreported) / self.unit.scale
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the loop follows the position of its own state, and not that of the agent."""
+        return self._held_at is not None
+
+    def hold_at(self, position: int | None) -> None:
+        """Show the loop that position, or with None the agent's again."""
+        self._held_at = position
 
     @property
     def skips(self) -> bool:
@@ -186,6 +198,7 @@ class Clock:
             gain = answer.get("gain", 1.0) * self.unit.share
             position = max(self.reading.position, answer.get("clock", 0.0))
             self.reading = self.reading._replace(position=position, gain=gain, finished=finished)
+            self.reading = self.reading._replace(diverted=bool(answer.get("diverted")))
             self.missing = answer.get("missing", {})
 
     def detach(self) -> None:

@@ -97,6 +97,12 @@ def settings_of(group: dict[str, Any]) -> dict[str, Any]:
     return {key: copy_of(group[key]) for key in ("lr", "momentum", "betas") if key in group}
 
 
+def set_settings(group: dict[str, Any], settings: dict[str, Any]) -> None:
+    """Restore a result of settings_of."""
+    for key, value in settings.items():
+        assign(group, key, value)
+
+
 def follows_loss(scheduler: Any) -> bool:
     """Report whether a scheduler reacts to a metric, like ReduceLROnPlateau, instead of counting steps."""
     return hasattr(getattr(scheduler, "scheduler", scheduler), "patience")

@@ -17,11 +17,11 @@ from .._torch.buffers import is_unsaved, slots
 from ..mesh import Mesh
 
 
-def join(model: Any, optimizers: Sequence[Any], resumed: bool, options: Mapping[str, Any]) -> Mesh:
-    """Open a session for a trainer, which has loaded its own checkpoint if resumed is true.
+def join(model: Any, optimizers: Sequence[Any], resumed: int, options: Mapping[str, Any]) -> Mesh:
+    """Open a session for a trainer. resumed is the step of its own checkpoint if it has loaded one, and otherwise 0.
 
-    That checkpoint matches the trainer's step count, so it overrides the agent's. The exception is the model of a peer
-    with neighbours, which must not undo their progress.
+    If the peers have shared their batches, the later of that and the agent's checkpoint counts. Otherwise the trainer's
+    does, except for the model of a peer with neighbours, which must not undo their progress.
     """
     parts = [saved_as(optimizer) for optimizer in optimizers] if resumed else []
     states = [part.state_dict() for part in parts]
@@ -29,14 +29,30 @@ def join(model: Any, optimizers: Sequence[Any], resumed: bool, options: Mapping[
     mesh = session(model, **options)
     mesh.session.optimized = True
     mesh.state.add(**{f"optimizer {i + 1}" if i else "optimizer": each for i, each in enumerate(optimizers)})
-    for part, state in zip(parts, states):
-        part.load_state_dict(state)
-    if len(mesh.data.shards) == mesh.data.of and not mesh.stopped:
-        for tensor, saved in zip(_trained(model), weights):
-            if tensor.shape == saved.shape:  # else the agent has restored a buffer that has grown since
-                tensor.copy_(saved)
+    saved = mesh.session.training.saved_position()
+    if resumed > (saved or 0):
+        for part, state in zip(parts, states):
+            part.load_state_dict(state)
+        if saved is not None and not mesh.stopped:
+            with mesh.session.training.overruled(resumed):
+                _write(model, weights)
+        else:
+            mesh.session.training.counts.return_to(resumed)
+            if len(mesh.data.shards) == mesh.data.of and not mesh.stopped:
+                _write(model, weights)
     mesh.session.update_copies()  # master weights must have the values that the model has now
     return mesh
+
+
+def _write(model: Any, weights: list[Any]) -> None:
+    for tensor, saved in zip(_trained(model), weights):
+        if tensor.shape == saved.shape:  # else the agent has restored a buffer that has grown since
+            tensor.copy_(saved)
+
+
+def is_paused(mesh: Mesh) -> bool:
+    """Report whether the user has stopped a run that will continue from the state of the current step."""
+    return mesh.session.stopped == "stopped" and mesh.session.clock.length > 0
 
 
 def _trained(model: Any) -> Iterator[Any]:
@@ -48,9 +64,9 @@ def _trained(model: Any) -> Iterator[Any]:
 
 
 def has_finished(mesh: Mesh) -> bool:
-    """Report, before the first step, whether the run is past the end of a trainer that follows its clock."""
+    """Report, before the first step, whether a trainer that follows the run's clock is past its last one."""
     clock = mesh.session.clock
-    return clock.length > 0 and clock.nothing_left()
+    return clock.length > 0 and (mesh.session.training.has_left or clock.nothing_left())
 
 
 def skip(mesh: Mesh) -> None:

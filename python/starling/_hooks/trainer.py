@@ -23,6 +23,9 @@ SIZES = Hook(
     "give all hosts one batch size", "hosts with other numbers of GPUs train different models; use --peers gpus"
 )
 MEAN = Hook("count skipped steps in the Trainer's mean loss", "the training loss that the Trainer logs is too low")
+STEP_END = Hook(
+    "repeat the end of the Trainer's step", "a resumed run may lack the log, evaluation and checkpoint of one step"
+)
 
 
 def find(cls: type) -> Any:
@@ -35,6 +38,21 @@ def find(cls: type) -> Any:
             frame = frame.f_back
         STACK.fail("none of its methods is on the stack")
     return None
+
+
+def step_end(trainer: Any) -> Callable[[], None]:
+    """Return a function that makes a Trainer log, evaluate and save as its control says. Its loop must be running."""
+    with STEP_END.guard():
+        frame: Any = inspect.currentframe()
+        while not {"start_time", "ignore_keys_for_eval"}.issubset(frame.f_locals):
+            frame = frame.f_back
+        known = {"tr_loss": getattr(trainer, "_tr_loss", None), "grad_norm": None, **frame.f_locals}
+        declaring: Any = [cls for cls in type(trainer).__mro__ if "_maybe_log_save_evaluate" in vars(cls)][-1]
+        _, *names = inspect.signature(declaring._maybe_log_save_evaluate).parameters
+        options = {"learning_rate": None} if "learning_rate" in names else {}
+        args = [known[name] for name in names if name not in options]
+        return functools.partial(trainer._maybe_log_save_evaluate, *args, **options)
+    return lambda: None
 
 
 class Overrides:

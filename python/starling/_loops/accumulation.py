@@ -106,7 +106,7 @@ class Nested(Accumulation):
         super().__init__(mesh, loop, loader)
         self._place = Place()
         if self._sharing.offers:
-            self._sharing.replica.parts["place"] = self._place
+            mesh.session.training.add("place", self._place)
 
     def step(self, size: int, splits: bool) -> Iterator[Any]:
         """Yield this peer's micro-batches of the current step, or their indexes if there is no loader."""

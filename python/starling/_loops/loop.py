@@ -13,6 +13,8 @@ from .._checks.watch import ModuleWatch
 from .._clock import rates
 from .._clock.limits import Limit
 from .._hooks import heap
+from .._restore.parts import Held
+from .._session.training import SCHEDULES
 from ..mesh import Mesh
 from . import counting, gain
 from .schedules import Schedules
@@ -36,6 +38,7 @@ class Loop:
         skip says whether the script tolerates skipped iterations. With None, the loop finds that out.
         """
         self._mesh, self._clock, self._length, self._epoch = mesh, mesh.session.clock, length, epoch
+        self._training = mesh.session.training
         if mesh.session.loop is not None:
             mesh.session.loop.close()
         optimizers, schedulers = _find(mesh)
@@ -59,12 +62,16 @@ class Loop:
         self._stepping: deque[set[int]] = deque([set()], maxlen=4)  # the optimizers of the last iterations with a step
         mesh.session.loop = self
         self._clock.begin(length)
+        self._training.begin_loop(can_repeat=self._rates is not None)
         if not self._clock.nothing_left() and self._clock.origin:
             mesh.push(steps=0)  # attaches again if an earlier loop has finished the run
             mesh.pull()
         self.position = self._clock.step  # the lowest number that the next iteration can have
         self.schedules = Schedules(schedulers, _bases, length, epoch)
         self.schedules.begin(self.position)
+        self._held = Held(self.schedules)
+        self._training.add(SCHEDULES, self._held)
+        self._training.settle()
 
     @property
     def optimizers(self) -> list[Any]:
@@ -80,8 +87,12 @@ class Loop:
         """Return the number of the next iteration, or None at the end."""
         if self.position >= self._length or self._mesh.session.stopped or self._mesh.session.loop is not self:
             return None
+        if self._training.has_left:
+            return None
         if self._clock.reading.finished:
             return self._length - 1
+        if self._training.repeats and self._held.is_waiting:  # the schedules need no pace to get there
+            return max(self.position, self._clock.step)
         # A loop over steps skips just before an optimizer step, where scripts tend to do their periodic work. A loop
         # over epochs skips just after one, so that an epoch ends with a whole step.
         phase = 0 if self._epoch else self.stride - 1
@@ -148,7 +159,7 @@ class Loop:
 
     def before_step(self, optimizer: Any) -> bool:
         """Report whether an optimizer may step, and raise its rates if so."""
-        if self._clock.reading.finished:
+        if self._clock.reading.finished or self._training.repeats:
             self._scale()
             return False
         if sharing := self._mesh.session.sharing:
@@ -168,6 +179,9 @@ class Loop:
         """Complete a step. The total counts iterations, so a second step in one iteration must not move the clock."""
         self._scale()
         self.gradients.release()
+        if steps and self._training.repeats:
+            self._training.repeat(self._clock.origin + self.position)
+            self._training.settle()
         self._unseen += steps
         if self._unseen > MAX_UNSEEN:  # as when a CUDA graph is replayed: the gain must then scale the change itself
             self._rates = None
@@ -184,6 +198,7 @@ class Loop:
     def after_turn(self) -> None:
         """Prepare for another step in the same iteration."""
         self._snapshot = None
+        self._training.settle()
         if not self._clock.reading.finished:
             self._copy_parameters()
 

@@ -12,6 +12,7 @@ from fractions import Fraction
 from typing import Any
 
 from .._clock import rates
+from .._clock.positions import Positions
 from .._devices.settings import assign
 
 WINDOWS = 3  # optimizer steps in each of which a scheduler must have moved to count as per-step
@@ -54,7 +55,7 @@ class Schedule:
 
 
 class Schedules:
-    """The schedulers of one loop."""
+    """The schedulers of one loop. They are a part of the training state."""
 
     def __init__(self, schedulers: list[Any], bases: dict[Any, int], length: int, epoch: int) -> None:
         """bases has the counts at which earlier loops have left schedulers. epoch is 0 in a loop over steps."""
@@ -62,6 +63,7 @@ class Schedules:
         self._bases, self._length, self._epoch = bases, length, epoch
         self._counts: list[int] = []
         self._before_guess: Saved = []
+        self._positions = Positions(schedulers, length)
 
     @property
     def measured(self) -> bool:
@@ -122,6 +124,16 @@ class Schedules:
         """Record where a later loop finds the schedulers."""
         self._bases.update({each.scheduler: each.count for each in self._all})
 
+    def state_dict(self) -> dict[str, Any]:
+        return self._positions.state_dict()
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        """Replace any guess. The move does not count as one of the script."""
+        before = [each.count for each in self._all]
+        self._positions.load_state_dict(state)
+        self._counts = [count + each.count - old for count, each, old in zip(self._counts, self._all, before)]
+        self._before_guess = []
+
     def save(self) -> Saved:
         """Return the current state, for one call of load."""
         saved = []
@@ -135,8 +147,7 @@ class Schedules:
         for scheduler, state, groups in saved:
             scheduler.load_state_dict(state)
             for group, settings in zip(scheduler.optimizer.param_groups, groups):
-                assign(group, "lr", settings.pop("lr"))
-                group.update(settings)
+                rates.set_settings(group, settings)
 
     def _correct(self, position: int) -> None:
         """Replace the guess. A scheduler that has not moved in a loop over steps may wait for its turn."""

@@ -64,7 +64,7 @@ class Plateau(Holder):
     def load(self, state: dict[str, Any]) -> None:
         if state["mode"] != self.value.mode:
             raise ValueError(f"its mode was {state['mode']}")
-        if state["last_epoch"] > self.value.last_epoch:
+        if self.restored or state["last_epoch"] >= self.value.last_epoch:  # or else the script has a later one
             vars(self.value).update(state)
 
 

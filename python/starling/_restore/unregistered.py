@@ -34,14 +34,18 @@ class Unregistered:
         self._steps = 0  # of this process
         self._warned: set[str] = set()
         self._joined = False
+        self._is_whole = False
 
-    def after_turn(self, position: int, process_trained: bool) -> None:
-        """Take note of the peer's step. The first call restores the objects that exist by then."""
+    def after_turn(self, position: int, process_trained: bool, begins_anew: bool) -> None:
+        """Take note of the peer's step. The first call restores the objects that exist by then.
+
+        begins_anew says that the model will return to its initial weights, so that copies of those are not stale.
+        """
         self._position = position
         if self._joined:
             return
         self._joined = True
-        self._find_stale()
+        self._find_stale(begins_anew)
         earlier = self._state._earlier.get(PART)
         if isinstance(earlier, Unregistered):  # an earlier session of this process
             self._holders, self._steps = earlier._holders, EARLY_STEPS
@@ -51,9 +55,9 @@ class Unregistered:
             self._state.add(**{PART: self})
             self.restore_early()
 
-    def _find_stale(self) -> None:
+    def _find_stale(self, begins_anew: bool) -> None:
         with variables.SEARCH.guard():
-            if self._stale.was_replaced():
+            if not begins_anew and self._stale.was_replaced():
                 survey, originals = self._survey()
                 for name in survey.holders:
                     if isinstance(holder := survey.holder(name), Copy):
@@ -67,8 +71,13 @@ class Unregistered:
             self._search()
             self._holders = {}  # the script may still delete or overwrite them, so the first step restores them again
 
-    def step(self, steps: int, follows_clock: bool) -> None:
-        """Count steps of the script."""
+    def restore_finally(self) -> None:
+        """Restore the objects for the last time, because the script is about to change them without a step."""
+        self.step(0, follows_clock=True, is_whole=True)
+
+    def step(self, steps: int, follows_clock: bool, is_whole: bool = False) -> None:
+        """Count steps of the script. is_whole says that it has continued from a state that lacks no object."""
+        self._is_whole = is_whole
         self._position += steps
         self._steps += 1
         if self._steps & (self._steps - 1):
@@ -141,11 +150,12 @@ class Unregistered:
 
     def _was_lost(self, name: str) -> bool:
         """Report whether an object may have had state that no checkpoint has seen."""
-        return self._steps > 0 and not self._saved_at and self._resumed_at > 0 and name not in self._saved
+        is_unsaved = not self._saved_at and not self._is_whole
+        return self._steps > 0 and is_unsaved and self._resumed_at > 0 and name not in self._saved
 
     def _restore(self, name: str, holder: Holder, survey: Survey) -> None:
         """Give a new object its saved state."""
-        saved = self._saved.pop(name, None) if self._steps else self._saved.get(name)
+        saved = self._saved.pop(name, None) if self._steps else self._saved_before_steps(name, holder)
         if isinstance(holder, Accountant):
             if self._resumed_at:
                 unsaved = max(0, self._resumed_at - (self._saved_at if saved else 0))
@@ -159,6 +169,12 @@ class Unregistered:
             return  # the gradients of another optimizer may have the current scale, and a scaler adapts by itself
         else:
             self._load(name, holder, saved)
+
+    def _saved_before_steps(self, name: str, holder: Holder) -> dict[str, Any] | None:
+        """A scaler is found during its own step, and so under a name that it has only then."""
+        alike = [saved for saved in self._saved.values() if saved["kind"] == type(holder).__name__]
+        is_only_scaler = isinstance(holder, Scaler) and len(alike) == 1
+        return self._saved.get(name, alike[0] if is_only_scaler else None)
 
     def _load(self, name: str, holder: Holder, saved: dict[str, Any]) -> None:
         try:

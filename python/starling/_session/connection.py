@@ -91,6 +91,7 @@ class Connection:
         mesh.run, mesh.peer, mesh.name = (welcome.get(key, "") for key in ("run", "peer", "name"))
         mesh.seed = welcome.get("seed", 0)
         self.session.clock.attach(welcome)
+        self.session.training.register()
         self._mode = parameters
         self.in_place = welcome.get("in_place", False)
         self._has_last_turn = self.in_place or "result" in welcome
@@ -167,6 +168,7 @@ class Connection:
                 self._send_given(link, self._blob())
             elif kind == "save":
                 self.session.update_copies()
+                self.session.training.before_save(is_first=bool(body.get("first")))
                 self._send_state(link, body)
             elif kind == "collect":
                 file, copies = self._model.save_buffers()
@@ -318,7 +320,9 @@ class Connection:
         why = {"why": (str(error) or repr(error))[:200]} if error else {}
         if isinstance(error, Refused):
             why["code"] = error.code  # it would fail like this again
-        blob = Stream.of() if self._has_last_turn and self.finished else self.save()
+        is_saved = self._has_last_turn and self.finished
+        is_torn = error is not None and self.session.training.has_weights  # the last checkpoint leads here again
+        blob = Stream.of() if is_saved or is_torn else self.save()
         given = False
         if error is None and not self.finished and not self.in_place:
             with suppress(RuntimeError):  # a model that was converted since is not the one of the mesh

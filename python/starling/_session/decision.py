@@ -49,9 +49,11 @@ class Decision:
         return self.ends_together and self._mesh.ranks == 1
 
     def defers(self) -> bool:
-        """Report whether this peer should train on although its own script would stop."""
+        """Report whether this peer should leave an evaluation, and what follows from it, to the speaker."""
         session = self._mesh.session
         if not self.applies or not session.active or session.stopped or self._clock.step >= self._clock.length:
+            return False
+        if session.shares:  # it has the speaker's model, so it decides alike, and a peer may need its state
             return False
         reply = board.ask(read=[self._key])
         return not reply.speaks and not reply.notes
@@ -63,13 +65,19 @@ class Decision:
 
     @contextmanager
     def leaving(self, edited: bool) -> Iterator[None]:
-        """Surround the last turn. The speaker keeps its edits, also if the others have just reached the total."""
+        """Surround the last turn. The speaker keeps its edits, also if the others have just reached the total.
+
+        So does a peer that has had the speaker's state, unless the speaker's model arrives.
+        """
+        session = self._mesh.session
+        session.training.has_left = self.applies
         speaks = self.applies and board.ask().speaks
         if speaks:
             board.post(self._key, True, version=1)
-        own = Values(self._mesh.model) if speaks and edited else None
+        edits_alike = self.applies and bool(session.training.position)
+        own = Values(self._mesh.model) if edited and (speaks or edits_alike) else None
         yield
-        if own is not None:
+        if own is not None and self._chosen is None:
             own.restore()
 
     def hear(self, final: bool) -> None:

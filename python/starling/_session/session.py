@@ -26,6 +26,7 @@ from .generators import Generators
 from .member import Coverage, Loop, Member, Sharing
 from .result import Result
 from .second_model import Succession
+from .training import Training
 
 if TYPE_CHECKING:  # they import PyTorch
     from .._averaging.copies import Copies
@@ -61,6 +62,7 @@ class Session:
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
         self.clock = Clock(Rates(self.late))
         self.decision = Decision(mesh, self.clock)
+        self.training = Training(mesh)
         self.loop: Loop | None = None  # of starling.steps or starling.epochs, while it follows the clock
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
@@ -110,9 +112,9 @@ class Session:
         return os.getpid() != self._process
 
     @property
-    def divided(self) -> bool:
-        """Whether other peers have a part in the current step."""
-        return self.sharing is not None and self.sharing.divided
+    def is_scripted(self) -> bool:
+        """Whether the current step is on the script's own batch. It then counts, whatever the optimizer does."""
+        return self.sharing is not None and self.sharing.is_scripted
 
     @property
     def shares(self) -> bool:
@@ -138,7 +140,7 @@ class Session:
         elif self.steps_read and not self.process_trained and self.clock.reading.clocked and not self.clock.length:
             self._schedules = LateSchedules(self.parts("get_last_lr"), self.steps)
         if self.unregistered is not None:
-            self.unregistered.step(steps, follows_clock=self.clock.length > 0)
+            self.unregistered.step(steps, self.clock.length > 0, is_whole=self.training.position is not None)
         self.process_trained = True
         verification.count_step(self.mesh)
         self.succession.step()
@@ -152,13 +154,15 @@ class Session:
             if self.shares and self.sharing.has_loader:  # a backup may rightly train the same rows as another peer
                 fields.pop("batches", None)
             fields.update(self.sharing.before_turn())
+        else:
+            self.training.diverge()
         return {**fields, **self.coverage.step()} if self.coverage is not None else fields
 
     def _prepare_to_skip(self) -> None:
         clock = self.clock
         for optimizer in self.parts("param_groups") if self.loop is None else self.loop.optimizers:
             clock.limit(kinds.limit_of(optimizer, clock.rate or 0, clock.step))
-        if not self.divided:  # a peer that skips shared steps takes the state of another
+        if not self.shares:  # a peer that skips the script's own steps takes the state of another
             self.exchange.before_skip()
 
     def after_mix(self) -> None:
@@ -176,12 +180,14 @@ class Session:
             self.update_copies()
             if self.sharing is not None:
                 self.sharing.after_change()
+        self.training.after_turn(changed)
         self.exchange.after_turn()
         if self.coverage is not None:
             self.coverage.after_turn()
         self.watch.mark()
         if self.unregistered is not None:
-            self.unregistered.after_turn(self.steps, self.process_trained)
+            begins_anew = self.training.saved_position() == 0 and not self.clock.reading.diverted
+            self.unregistered.after_turn(self.steps, self.process_trained, begins_anew)
         if self.loop is not None:
             self.loop.after_turn()
         if not self.stopped and not self.closed:

@@ -11,13 +11,12 @@ import torch
 
 from .._agent.archive import map_leaves
 from .._checks.watch import sampled
-from .._clock.rates import follows_loss
 from .._devices.paged import settled
 from .._devices.settings import assign, is_tensor
 from .._devices.shards import gathered
 from .._hooks.loading import accepts
 from ..mesh import Mesh
-from . import codes, ranks
+from . import codes, ranks, records
 from .intake import Intake
 
 PROBED_TENSORS = 8
@@ -31,21 +30,6 @@ ADAM = re.compile(r"(Paged|Fused)?AdamW?(8bit|32bit)?")
 
 class HalfLoaded(RuntimeError):
     """The replica has a part of another peer's state, so the script must neither train nor save it."""
-
-
-class Counts:
-    """A part of the mesh's state."""
-
-    def __init__(self, depth: int) -> None:
-        self.depth = depth  # the steps that the optimizers' state has been through, at any peer
-        self.missed = 0  # the parts that the sums have lacked
-
-    def state_dict(self) -> dict[str, int]:
-        return dict(vars(self))
-
-    def load_state_dict(self, state: dict[str, int]) -> None:
-        self.depth = int(state["depth"])
-        self.missed = max(int(state["missed"]), 0)
 
 
 class Replica:
@@ -65,8 +49,8 @@ class Replica:
         self.parameters = [t for _, t in mixed if isinstance(t, torch.nn.Parameter)]
         self.parameters += [p for key, p in trained.items() if key not in own]
         self.keeps_layers = bool(trained.keys() - set(map(id, self.parameters)))
-        self.counts = Counts(depth=int(any(getattr(each, "state", None) for each in optimizers())))
-        self.parts: dict[str, Any] = {"counts": self.counts}  # further objects with state_dict and load_state_dict
+        self.counts = mesh.session.training.counts
+        self.counts.depth = self.counts.depth or int(any(getattr(each, "state", None) for each in optimizers()))
 
     def buffers(self) -> list[Any]:
         """Return the buffers that peers average."""
@@ -75,7 +59,7 @@ class Replica:
     def has_scaler(self) -> bool:
         """Report whether the script is known to scale its loss, so that overflows are normal."""
         unregistered = self._mesh.session.unregistered
-        objects = [*self._followers().values(), *(unregistered.objects() if unregistered else ())]
+        objects = [*self._mesh.session.training.followers().values(), *(unregistered.objects() if unregistered else ())]
         return any(hasattr(each, "get_scale") for each in objects)
 
     def min_bits(self) -> int:
@@ -210,15 +194,9 @@ class Replica:
         return [each.optimizer if hasattr(each, "accelerator_state") else each for each in self._all_optimizers()]
 
     def _followers(self) -> dict[str, Any]:
-        """Return the other objects whose state travels. What else a script has registered may be this peer's own."""
-        unregistered = self._mesh.session.unregistered
-        registered = self._mesh.session.named_parts().items()
-        return {name: part for name, part in registered if part is unregistered or _follows_model(part)} | self.parts
-
-
-def _follows_model(part: Any) -> bool:
-    is_average = isinstance(part, torch.nn.Module) or hasattr(part, "shadow_params")
-    return is_average or hasattr(part, "get_scale") or follows_loss(part)
+        """Return the other objects whose state travels."""
+        followers = self._mesh.session.training.followers()
+        return {name: part for name, part in followers.items() if records.may_travel(name, part, self.parameters)}
 
 
 def place_state(optimizer: Any, theirs: dict[str, Any], intake: Intake) -> dict[str, Any]:

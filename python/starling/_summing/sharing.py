@@ -14,6 +14,7 @@ from .._clock.overhead import overhead
 from .._devices.processor import processor
 from .._devices.transfers import wait_for
 from .._session import verification
+from .._session.training import ORDER
 from ..mesh import Mesh
 from . import codes, ranks, sharded, transfer
 from .channel import Channel
@@ -23,7 +24,7 @@ from .instruction import Action, Instruction
 from .order import Order
 from .replica import HalfLoaded, Replica
 from .standing import Standing, State
-from .step import Batch, SharedStep, Step
+from .step import Batch, RepeatedStep, SharedStep, Step
 from .upload import Upload
 from .vector import Vector
 
@@ -31,7 +32,6 @@ log = logging.getLogger("starling")
 
 SEVERAL_GRADIENTS = "it needs a further gradient after it has changed its parameters in a step"
 NEEDS_ENGINE = "with DeepSpeed, that needs the Hugging Face Trainer, or --loss for starling run"
-PART = "shared steps"  # of the mesh's state
 
 
 def decline(mesh: Mesh, why: str) -> None:
@@ -83,8 +83,6 @@ class Sharing:
             self.decline("it trains parameters that stay at this peer")
         elif mesh.ranks > 1 and self.order.ranks_read_alike():
             self.decline("its processes read the same samples")
-        elif earlier := mesh.session.named_parts().get(PART):
-            self.replica.counts.load_state_dict(earlier.state_dict())
         if self.offers:
             self._prepare(holders, engine)
 
@@ -105,8 +103,8 @@ class Sharing:
             self.averaged = holders_of(self.replica.parameters, module, engine)
             holders = self.averaged.tensors
         self._holders = holders
-        if hasattr(mesh.state, "add"):
-            mesh.state.add(**{PART: self.replica.counts})
+        self._session.training.register()
+        self._session.training.add(ORDER, self.order)
         if mesh.ranks > 1:
             self.order.align_ranks()
         if verification.compares() and module is not None:
@@ -115,9 +113,7 @@ class Sharing:
     @cached_property
     def replica(self) -> Replica:
         """The state that peers have in common."""
-        replica = sharded.kind_for(self._mesh.session.watch.parts(), self._optimizers())(self._mesh, self._optimizers)
-        replica.parts["order"] = self.order
-        return replica
+        return sharded.kind_for(self._mesh.session.watch.parts(), self._optimizers())(self._mesh, self._optimizers)
 
     def decline(self, why: str) -> None:
         """Take whole batches from the next step on."""
@@ -159,6 +155,8 @@ class Sharing:
             self.step = None
 
     def _end_previous(self) -> None:
+        if self.step is not None and not self.step.task:  # a scaler may have skipped the optimizer, and so the turn
+            self._record(self.step)
         if isinstance(self.step, SharedStep):
             self._standing.abandon(self.step.answer)
             self._standing.keep_copy(self.step.answer)
@@ -171,6 +169,9 @@ class Sharing:
         session, clock = self._session, self._session.clock
         is_attached = self._mesh.connection.attached and not session.stopped and not clock.reading.finished
         copy = self._standing.copy_for(clock.origin + batch.number)
+        if session.training.repeats:
+            session.generators.seed(self._seed(batch))
+            return RepeatedStep(batch)
         if not self.offers or not (clock.skips or clock.lacks_total) or clock.unit.run:
             self.close()
             return Step(batch, common=False, offered=False)
@@ -261,6 +262,8 @@ class Sharing:
         """Give or take the state after a step. The ranks of a group must call this together, before their turn."""
         self.before_optimizer()
         step = self.step
+        if step is not None:
+            self._record(step)
         if step is None or step.has_exchanged or not step.offered:
             return
         step.has_exchanged = True
@@ -270,13 +273,37 @@ class Sharing:
                 self.decline("its micro-batches change frozen parameters; update a teacher after the optimizer's step")
             self._standing.complete(step.answer)
             self._pass_state(step.answer)
+            if step.loads and self._standing.state is State.COMMON:
+                self._session.training.take(step.answer.head.step, self._position_after(step))
 
-    # The session calls these.
+    def _record(self, step: Step) -> None:
+        """Add a step to the history of the training state, once. A state that replaces the step has its own."""
+        if step.is_recorded:
+            return
+        step.is_recorded = True
+        training = self._session.training
+        if not step.common or isinstance(step, SharedStep) and not step.answer.has_head:
+            training.diverge()
+        elif not isinstance(step, SharedStep):
+            training.advance(self._position_after(step))
+        elif not step.loads:
+            training.advance(self._position_after(step))
+            training.counts.add_sum(step.answer.bits)
+
+    def _position_after(self, step: Step) -> int:
+        return self._session.clock.origin + step.batch.number + 1
 
     @property
     def divided(self) -> bool:
         """Whether other peers have a part in the current step."""
         return isinstance(self.step, SharedStep)
+
+    # The session calls these.
+
+    @property
+    def is_scripted(self) -> bool:
+        """Whether the current step is on the script's own batch, as the agent has asked."""
+        return self.step is not None and self.step.common and self.step.offered
 
     @property
     def loads(self) -> bool:
@@ -300,10 +327,12 @@ class Sharing:
         if step is None and self._session.clock.stride:  # the script has trained on something else
             self.common = False
             self._standing.diverge()
+        if step is None:
+            self._session.training.diverge()
         if step is None or not step.offered:
             return {}
-        counts = self.replica.counts
-        position = self._session.clock.origin + step.batch.number + 1 if step.common else 0
+        clock, counts = self._session.clock, self.replica.counts
+        position = self._position_after(step) if step.common else 0
         if isinstance(step, SharedStep):
             position = 0
             if self._standing.state is State.COMMON:
@@ -311,8 +340,12 @@ class Sharing:
         if not self.offers:
             self.close()
             return {}
-        batch = {**step.batch.layout._asdict(), "sums": True, "position": position, "missed": counts.missed}
-        return {"batch": {**batch, "cannot_skip": True} if self._session.clock.lacks_total else batch}
+        methods = counts.methods(position or self._position_after(step))
+        if position and clock.is_held:  # the run's clock does not go back with this loop
+            position = max(position, int(clock.reading.position))
+        batch: dict[str, Any] = {**step.batch.layout._asdict(), "sums": True, "position": position}
+        batch.update(missed=counts.missed, methods=methods)
+        return {"batch": {**batch, "cannot_skip": True} if clock.lacks_total else batch}
 
     def _pass_state(self, answer: Instruction) -> None:
         if self._upload is None:

@@ -103,6 +103,7 @@ class Step:
         self.common = common  # the batch is the script's own, and not one in this peer's order
         self.offered = offered
         self.worked = 0  # nanoseconds of the tasks for a sum
+        self.is_recorded = False  # in the training state
         self.has_exchanged = False  # the state, after the optimizer's step
         self.task = pieces_of(batch, 0, batch.layout.parts)
 
@@ -133,6 +134,14 @@ class Step:
         """Submit the last task, if that is still due."""
         if self.task:
             self.submit(repeats=False)
+
+
+class RepeatedStep(Step):
+    """A step that the training state has been through. The loop only needs its iteration, and discards the gradient."""
+
+    def __init__(self, batch: Batch) -> None:
+        super().__init__(batch, common=True, offered=False)
+        self.is_recorded = True
 
 
 class SharedStep(Step):

@@ -46,8 +46,11 @@ def bind(optimizer: Any, mesh: Mesh) -> None:
 
 
 def _may_step(optimizer: Any) -> bool:
-    loop = optimizer.mesh.session.loop
-    return bool(optimizer.mesh.before_step() and (loop is None or loop.before_step(optimizer)))
+    mesh, loop = optimizer.mesh, optimizer.mesh.session.loop
+    may_step = mesh.before_step() and (loop is None or loop.before_step(optimizer))
+    if mesh.session.training.repeats:
+        mesh.step()
+    return bool(may_step)
 
 
 def _report(optimizer: Any, loss: Any) -> None:

@@ -110,6 +110,5 @@ def test_the_next_peer_publishes_when_the_speaker_dies(tmp_path):
 
 def test_a_stopped_run_publishes_no_model(tmp_path):
     assert publish(tmp_path, "stops", code=1) == []
-    assert (tmp_path / ".starling/peers/peer-1/project/author").read_text() == "peer-1 False"
-    assert not (tmp_path / "author").exists()
+    assert (tmp_path / "author").read_text() in ("peer-1 False", "peer-2 False")
     assert not any(b"final-model" in log.read_bytes() for log in tmp_path.glob("wandb/offline-run-*/*.wandb"))

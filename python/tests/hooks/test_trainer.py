@@ -84,3 +84,19 @@ def test_a_trainer_that_keeps_its_mean_elsewhere_causes_a_warning(method):
 def test_a_trainer_whose_loop_has_moved_is_not_restarted():
     with warning_of(hooks.SIZES), hooks.restartable(SimpleNamespace(), print) as is_patched:
         assert not is_patched
+
+
+def test_the_end_of_a_step_gets_the_variables_of_the_loop():
+    class Logging:
+        _tr_loss = 3
+
+        def _maybe_log_save_evaluate(self, tr_loss, grad_norm, ignore_keys_for_eval, start_time, learning_rate=1):
+            return tr_loss, grad_norm, ignore_keys_for_eval, start_time, learning_rate
+
+    def loop(ignore_keys_for_eval, start_time):
+        return hooks.step_end(Logging())()
+
+    with no_warning():
+        assert loop("keys", 7) == (3, None, "keys", 7, None)
+    with warning_of(hooks.STEP_END):
+        assert hooks.step_end(Logging())() is None

@@ -13,7 +13,6 @@ import torch
 import transformers
 from accelerate.utils import send_to_device
 
-from ..._clock import rates
 from ..._clock.units import rows_of
 from ..._hooks.trainer import Overrides
 from ..._loops import sharing
@@ -68,12 +67,8 @@ class TrainerBatches:
         holders = layout.holders.tensors if layout else replica.parameters
         self._sharing.open(holders)
         self._rows = Rows(trainer, overrides, share_rows, holders)
-        self._logs = replica.parts["logs"] = Logs(trainer, overrides)
+        self._logs = Logs(trainer, overrides)
         self._group = Group(layout, self._rows, self._logs) if layout else None
-        if scaler := getattr(trainer.optimizer, "scaler", None):
-            replica.parts["scaler"] = scaler
-        if rates.follows_loss(trainer.lr_scheduler):
-            replica.parts["scheduler"] = trainer.lr_scheduler
         self._source = self._source_of(mesh, loader, resumed)
         self._step: Step | None = None
         self._taken: list[Any] | None = None  # this rank's micro-batches of the current step

@@ -6,16 +6,20 @@ import logging
 import math
 from collections.abc import Callable, Sized
 from contextlib import suppress
-from itertools import takewhile
 from typing import Any
+
+from transformers import DefaultFlowCallback
 
 from ..._clock import rates
 from ..._clock.limits import Limit
+from ..._clock.positions import Positions
 from ..._clock.units import rows_of
 from ..._hooks.trainer import Overrides
 from ..._loops.gain import RateGain
 from ..._loops.numbers import Numbering
+from ..._restore.parts import Held
 from ..._session.session import Session
+from ..._session.training import SCHEDULES
 from .sizes import generates
 
 log = logging.getLogger("starling")
@@ -27,14 +31,6 @@ def can_follow(args: Any, optimizer: Any) -> bool:
     """Report whether the gain would have an effect. Some optimizers update the model during the backward pass."""
     in_backward = any(word in str(args.optim).lower() for word in ("lomo", "layerwise"))
     return not in_backward and rates.adjustable([optimizer])
-
-
-def _is_logged(state: Any, prefix: str, interval: int) -> bool:
-    """Report whether the log has the latest figure that was due. It then came with the state of another peer."""
-    step = int(state.global_step)  # a number that stands for skipped steps has other remainders
-    due = step - step % (interval or 1)
-    since = takewhile(lambda entry: entry.get("step", 0) >= due, reversed(state.log_history))
-    return any(name.startswith(prefix) for entry in since for name in entry)
 
 
 class TrainerClock:
@@ -64,6 +60,12 @@ class TrainerClock:
         self._held = 0  # steps by which global_step has stopped short of the run, for a checkpoint
         self._shared = False  # the run has had other peers
         clock.begin(state.max_steps, state.global_step)
+        session.training.begin_loop(can_repeat=False)
+        session.training.add(SCHEDULES, Held(Positions([self._scheduler], state.max_steps)))
+        if rates.follows_loss(self._scheduler):
+            session.training.add("scheduler", self._scheduler)
+        if scaler := getattr(given["optimizer"], "scaler", None):
+            session.training.add("scaler", scaler)
         clock.learn_rows(rows_of(given["train_dataloader"]) * args.gradient_accumulation_steps * session.mesh.ranks)
         self.skipped_at_start = max(0, clock.step - state.global_step)
         self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
@@ -104,8 +106,26 @@ class TrainerClock:
             self._shifted = True
             if self._overrides and loss is not None:  # the Trainer divides by the difference of global_step
                 self._overrides.add_loss(loss.nan_to_num(0, 0, 0) * skipped)
-        if not self._shifted:
-            return
+        if self._session.training.settle():
+            self.arrive(state, control, ends_pass)
+        elif self._shifted:
+            self._request_work(state, control, before, seen, ends_pass)
+
+    def arrive(self, state: Any, control: Any, ends_pass: bool = False) -> None:
+        """Ask for the work after the step of a state that this peer has not trained. That has all earlier work."""
+        self._shifted = True
+        self._set_epoch(state)
+        control.should_log = control.should_evaluate = control.should_save = False
+        DefaultFlowCallback().on_step_end(self._args, state, control)
+        self._end_epoch_if(self.ends_epoch(state), ends_pass, state, control)
+
+    @property
+    def has_ended_epoch(self) -> bool:
+        """Whether the last step has ended an epoch of the run within a pass of the Trainer."""
+        return self._epoch_done
+
+    def _request_work(self, state: Any, control: Any, before: int, seen: Any, ends_pass: bool) -> None:
+        """Ask for the work of all steps after before. seen is the number that the Trainer has tested itself."""
         self._set_epoch(state)
         last = state.global_step >= state.max_steps
 
@@ -113,10 +133,9 @@ class TrainerClock:
             return bool(interval and interval > 0 and state.global_step // interval > before // interval)
 
         args = self._args
-        may_log = not _is_logged(state, "loss", state.logging_steps)
-        may_evaluate = args.eval_delay <= state.global_step and (last or self._needs_scores(state, state.eval_steps))
+        may_evaluate = args.eval_delay <= state.global_step
         for flag, strategy, interval, at_end, allowed in (
-            ("should_log", args.logging_strategy, state.logging_steps, False, may_log),
+            ("should_log", args.logging_strategy, state.logging_steps, False, True),
             ("should_evaluate", args.eval_strategy, state.eval_steps, last, may_evaluate),
             ("should_save", args.save_strategy, state.save_steps, last, True),
         ):
@@ -125,10 +144,13 @@ class TrainerClock:
             if strategy == "steps" and (due or (interval and seen % interval == 0)):
                 setattr(control, flag, due)
         # The script's callbacks test this number too.
-        state.global_step = self._numbering.next(state.global_step, max(0, skipped), last=last)
+        state.global_step = self._numbering.next(state.global_step, state.global_step - before - 1, last=last)
         control.should_training_stop |= last
-        self._epoch_due = passed(self._per_epoch)
-        self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop
+        self._end_epoch_if(passed(self._per_epoch), ends_pass, state, control)
+
+    def _end_epoch_if(self, is_due: bool, ends_pass: bool, state: Any, control: Any) -> None:
+        self._epoch_due = is_due
+        self._epoch_done = is_due and not ends_pass and not control.should_training_stop
         if self._epoch_done:
             self._request_epoch_work(state, control, True)
 
@@ -147,6 +169,10 @@ class TrainerClock:
         if self._shifted and self._per_epoch and not wanted:
             self._request_epoch_work(state, control, False)
 
+    def ends_epoch(self, state: Any) -> bool:
+        """Report whether the Trainer is at the end of an epoch of the run."""
+        return bool(self._per_epoch) and int(state.global_step) % self._per_epoch == 0
+
     def after_training(self, state: Any) -> None:
         """Warn if the Trainer has loaded a checkpoint of this peer over the run's final model."""
         best = state.best_model_checkpoint
@@ -159,17 +185,11 @@ class TrainerClock:
 
     def _request_epoch_work(self, state: Any, control: Any, wanted: bool) -> None:
         if self._args.logging_strategy == "epoch":
-            control.should_log = wanted and not _is_logged(state, "loss", self._per_epoch)
+            control.should_log = wanted
         if self._args.eval_strategy == "epoch":
-            may_evaluate = self._args.eval_delay <= state.epoch and self._needs_scores(state, self._per_epoch)
-            control.should_evaluate = wanted and may_evaluate
+            control.should_evaluate = wanted and self._args.eval_delay <= state.epoch
         if self._args.save_strategy == "epoch":
             control.should_save = wanted
-
-    def _needs_scores(self, state: Any, interval: int) -> bool:
-        """Report whether an evaluation that was due is still needed. Only this peer can score its own checkpoint."""
-        ranks_checkpoints = self._args.load_best_model_at_end or self._args.save_strategy == "best"
-        return ranks_checkpoints or not _is_logged(state, "eval_", interval)
 
     def _set_epoch(self, state: Any) -> None:
         if self._per_epoch:

@@ -29,7 +29,7 @@ def divide(mesh: Mesh, trainer: Any, overrides: Overrides) -> None:
 
 
 class _Periodic:
-    """Divides each evaluation if it can, and otherwise leaves it to the speaker while this peer trains."""
+    """Divides each evaluation if it can, and otherwise leaves it to the speaker if the peers average."""
 
     def __init__(self, mesh: Mesh, trainer: Any) -> None:
         self._mesh = mesh

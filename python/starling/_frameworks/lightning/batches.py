@@ -46,12 +46,6 @@ class LightningBatches:
         self._loader = loader
         self._sharing = Sharing(mesh, loader, lambda: list(trainer.optimizers), before)
         self._sharing.open()
-        parts = self._sharing.replica.parts if self._sharing.offers else {}
-        if scaler := getattr(trainer.precision_plugin, "scaler", None):
-            parts["scaler"] = scaler
-        for i, config in enumerate(trainer.lr_scheduler_configs):
-            if config.reduce_on_plateau:
-                parts[f"scheduler {i}"] = config.scheduler
         self._reader = sharing.Reader(mesh, loader, self._sharing.order)
         self._first = 0  # the index of the step's first micro-batch
         self._left = 0  # of Lightning's micro-batches in the step, after the current one

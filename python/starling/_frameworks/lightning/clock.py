@@ -9,11 +9,15 @@ from operator import length_hint
 from typing import Any
 
 from ..._clock import rates
+from ..._clock.positions import Positions
 from ..._hooks import batches, fit_loop
+from ..._hooks.trainer import Overrides
 from ..._loops.cycle import Cycle
 from ..._loops.gain import RateGain
 from ..._loops.numbers import Numbering
+from ..._restore.parts import Held
 from ..._session.session import Session
+from ..._session.training import SCHEDULES
 
 
 def can_follow(trainer: Any) -> bool:
@@ -45,7 +49,11 @@ class LightningClock:
         self._begun = False
         self._numbering = Numbering()
         clock.begin(int(trainer.estimated_stepping_batches), trainer.global_step)
+        self._add_parts()
+        self._strategy = Overrides(trainer.strategy)
+        self._strategy.wrap("optimizer_step", self._step)
         self._undo = [
+            self._strategy.release,
             fit_loop.precede(trainer, "advance", self._before_batch),
             fit_loop.precede(trainer, "update_lr_schedulers", self._gain.after_step),
         ]
@@ -55,6 +63,19 @@ class LightningClock:
         elif behind > 0 and self._batches:
             with rates.quietly():
                 self._skip(behind - behind % self._per_epoch, periodic=False)
+
+    def _add_parts(self) -> None:
+        training, configs = self._session.training, self._trainer.lr_scheduler_configs
+        training.begin_loop(can_repeat=True)
+        training.add(SCHEDULES, Held(Positions([config.scheduler for config in configs], self._clock.length)))
+        for i, config in enumerate(configs):
+            if config.reduce_on_plateau:
+                training.add(f"scheduler {i}", config.scheduler)
+        if scaler := getattr(self._trainer.precision_plugin, "scaler", None):
+            training.add("scaler", scaler)
+
+    def _step(self, step: Callable[..., Any], optimizer: Any, closure: Any, *args: Any, **options: Any) -> Any:
+        return closure() if self._session.training.repeats else step(optimizer, closure, *args, **options)
 
     def continue_passes(self, loader: Any) -> bool:
         """Let each epoch go on where the last has ended, and report whether that works.
@@ -104,11 +125,14 @@ class LightningClock:
         if fit_loop.batches(self._trainer)[0] % self._trainer.accumulate_grad_batches:
             return
         behind = max(0, min(self._clock.step, self._clock.length - 1) - int(self._trainer.global_step))
-        if self._begun and not self._session.shares:  # a shared batch depends on the step
+        follows_script = self._session.shares or self._session.training.repeats
+        if self._begun and not follows_script:  # a shared batch depends on the step
             self._skip(self._first_with_work(behind))
         else:
             with rates.quietly():
                 self._skip(behind, periodic=False)
+        if not self._begun:
+            self._session.training.settle()
         self._begun = True
 
     def _place(self, ahead: int) -> tuple[int, int, int]:
