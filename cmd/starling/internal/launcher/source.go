@@ -50,12 +50,13 @@ func compareFinished(a, b View, views []View) int {
 	return cmp.Or(cmp.Compare(len(sharing(views, b)), len(sharing(views, a))), a.Ended.Compare(b.Ended))
 }
 
-// compareScripts puts the script first that has seen most of the run, and then the speaker's. Another script that has
-// failed after its training follows: it may have missed a file that only the speaker writes. One whose disk is full
-// comes last.
+// compareScripts puts a script first that has ended with the state of one machine, then the one that has seen most of
+// the run, and then the speaker's. Another script that has failed after its training follows: it may have missed a file
+// that only the speaker writes. One whose disk is full comes last.
 func compareScripts(a, b View) int {
 	counts := func(v View) bool { return v.Error == "" || v.Role.Speaks }
 	return cmp.Or(prefer(!a.lacksRoom(), !b.lacksRoom()), prefer(counts(a), counts(b)),
+		prefer(a.Role.Exact, b.Role.Exact),
 		cmp.Compare(a.absence(), b.absence()), prefer(a.Role.Speaks, b.Role.Speaks))
 }
 
@@ -105,16 +106,21 @@ func sharing(views []View, v View) (names []string) {
 type source struct {
 	View
 	hasLeft bool // it has left the run before its end
+	// completes says that it has taken the same steps as the first source, which may have missed some checkpoints.
+	completes bool
 }
 
 // sources returns the peers whose files come back. The first of the ranked ones has the results. The speaker follows,
 // because it may have written more. If the first has joined late, or has finished without the speaker, so does the
-// furthest peer that has left the run.
+// furthest peer that has left the run. If the first has not seen the whole run, all peers with its state follow too.
 func (l *Launcher) sources(ctx context.Context, r *Run, views, ranked []View) []source {
 	sources := []source{{View: ranked[0]}}
 	speaker := slices.IndexFunc(ranked, func(v View) bool { return v.Role.Speaks })
-	if speaker > 0 {
-		sources = append(sources, source{View: ranked[speaker]})
+	hasGaps := ranked[0].Role.Exact && ranked[0].absence() != sawAll
+	for i, v := range ranked {
+		if completes := hasGaps && v.Role.Exact && !v.lacksRoom(); i > 0 && (i == speaker || completes) {
+			sources = append(sources, source{View: v, completes: completes})
+		}
 	}
 	lacksSpeaker := speaker < 0 && ranked[0].Role.Trained
 	if ranked[0].Phase == host.Finished && (ranked[0].absence() == joinedLate || lacksSpeaker) {
@@ -132,9 +138,13 @@ func (l *Launcher) sources(ctx context.Context, r *Run, views, ranked []View) []
 
 var digits = regexp.MustCompile(`\d+`)
 
+// ofCheckpoint matches the paths in the checkpoints of the Hugging Face Trainer and of Lightning.
+var ofCheckpoint = regexp.MustCompile(`(^|/)checkpoint-\d+(/|$)|\.ckpt$`)
+
 // listResults returns what the sources deliver.
 func (l *Launcher) listResults(ctx context.Context, r *Run, sources []source) (items []delivery.Item, err error) {
 	series := map[string]bool{} // the first one's paths without their numbers, since each peer saves at its own steps
+	listed := map[string]bool{}
 	for n, v := range sources {
 		var results []host.Result
 		if err := l.with(ctx, r, v.Peer, func(s *session) (err error) {
@@ -157,10 +167,13 @@ func (l *Launcher) listResults(ctx context.Context, r *Run, sources []source) (i
 				wanted = item.Kind == host.Written && item.Mode.IsRegular()
 			case item.Doubtful:
 				wanted = item.Kind == host.Written && item.Mode.IsRegular() && item.Size > 0 && !series[key]
+			case v.completes && ofCheckpoint.MatchString(item.Path):
+				wanted = item.Kind == host.Written && !listed[item.Path]
 			default:
-				wanted = item.Kind == host.Written && !series[key]
+				wanted = item.Kind == host.Written && !series[key] && v.Role.Speaks
 			}
 			if wanted {
+				listed[item.Path] = true
 				items = append(items, item)
 			}
 		}

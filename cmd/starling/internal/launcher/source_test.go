@@ -15,6 +15,7 @@ func TestTheSourceHasTheFinalModelAndHasSeenMost(t *testing.T) {
 	agreed := &protocol.Final{Total: 200, Contributors: []protocol.Peer{"a", "b"}}
 	var views []View
 	for i, status := range []host.Status{ // the best one first
+		{Role: host.Role{Exact: true}, Attendance: host.Attendance{Restarts: 1}},
 		{Role: host.Role{Speaks: true}},
 		{},
 		{Role: host.Role{Speaks: true}, Attendance: host.Attendance{Restarts: 1}},

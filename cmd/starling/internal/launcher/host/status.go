@@ -92,6 +92,7 @@ type Role struct {
 	Speaks  bool `json:"speaks"`
 	Trained bool `json:"trained"`
 	Agreed  int  `json:"agreed"`
+	Exact   bool `json:"exact,omitempty"`
 }
 
 // Saved describes the newest checkpoint of a peer.
