@@ -116,3 +116,12 @@ func TestAPeerWithoutATotalDoesNotMissNeighboursThatHaveEndedFirst(t *testing.T)
 	p.do(consensus.Finish{})
 	p.expectRecord(4, "b")
 }
+
+func TestAPeerWithoutATotalDoesNotMissNeighboursWhoseLastReportIsLost(t *testing.T) {
+	p := endedOpenLoop(t, "auto", 3, consensus.Wake{})
+	p.do(consensus.Left{Peer: "a"})
+	p.do(consensus.Left{Peer: "c"})
+	p.takeSharedStep(4)
+	p.do(consensus.Finish{})
+	p.expectRecord(4, "b")
+}

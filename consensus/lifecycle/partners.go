@@ -79,8 +79,9 @@ func (m *Machine) partnerLeft(e consensus.Left) {
 	m.start.begun = m.start.begun || p.report.Stage > protocol.StageWaiting
 	leftEarly := e.Cause == consensus.Graceful && !p.stopped()
 	otherTotal := m.job.Total() > 0 && !p.endsAt(m.job.Total())
-	endedFirst := m.job.Total() == 0 && m.job.Shares() && p.stopped() // before this peer knows its total
-	exempt := p.exempt || leftEarly || otherTotal || endedFirst || e.Cause == consensus.Banned
+	// A loop without a total cannot return. Nor does it wait for a peer that lags, so its last report may be lost.
+	isOpenLoop := m.job.Total() == 0 && m.job.Shares()
+	exempt := p.exempt || leftEarly || otherTotal || isOpenLoop || e.Cause == consensus.Banned
 	*p = partner{seen: m.now, exempt: exempt}
 	if e.Cause == consensus.Moved {
 		m.rewirePartners()
