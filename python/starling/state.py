@@ -145,7 +145,7 @@ class Plain:
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         """Replace it."""
-        content = type(self._value)(state["content"])
+        content = dict(state["content"]) if isinstance(self._value, dict) else list(state["content"])
         self._value.clear()
         if isinstance(content, dict):
             self._value.update(content)

@@ -28,7 +28,7 @@ def is_of_run(folder: Path, mesh: Mesh) -> bool:
 
 def _read(path: Path, mesh: Mesh) -> dict[str, Entry] | None:
     may_be_new = not mesh.session.clock.reading.position and not folders.COPY  # only starling run names each run anew
-    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):  # it is missing or was edited
+    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError, OverflowError):  # missing or edited
         stored = json.loads(path.read_text())
         if stored["run"] == mesh.run and not may_be_new:
             return {name: Entry(int(step), bool(is_extra)) for name, (step, is_extra) in stored["entries"].items()}

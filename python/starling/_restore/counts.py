@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 EXACT_BITS = 32
+MAX_COUNT = 1 << 53  # that a step message can carry
 PART = "shared steps"  # of the mesh's state
 
 
@@ -49,4 +50,4 @@ class Counts:
         """Release 0.5.0 has only the first two figures. If its peers have averaged, its depth lacks skipped steps."""
         known = {**vars(Counts()), "scripted": state["depth"], **state}
         for name in vars(self):
-            setattr(self, name, max(int(known[name]), 0))
+            setattr(self, name, min(max(int(known[name]), 0), MAX_COUNT))

@@ -31,9 +31,10 @@ def test_a_trainer_attaches_and_divides_its_evaluations(tmp_path, framework):
 
 
 @pytest.mark.long
-def test_only_the_speaker_evaluates_with_an_unknown_trainer(tmp_path):
-    launch(tmp_path, "trainers.py huggingface subclass")
-    assert [each["evaluated"] // 2 for each in results(tmp_path)] == [4, 2]
+@pytest.mark.parametrize(("batches", "evaluations"), [("whole", [4, 2]), ("shared", [4, 4])])
+def test_with_an_unknown_trainer_only_peers_with_the_speakers_state_evaluate(tmp_path, batches, evaluations):
+    launch(tmp_path, "trainers.py huggingface subclass", f"--peers=2 --set=train.batches={batches}")
+    assert [each["evaluated"] // 2 for each in results(tmp_path)] == evaluations
 
 
 @pytest.mark.long
