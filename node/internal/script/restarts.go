@@ -8,6 +8,7 @@ import (
 	"math"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/subprocess"
@@ -22,23 +23,26 @@ type progress struct {
 	mu       sync.Mutex
 	furthest float64 // position in the run
 	newSteps int     // since the last call of wasMade
+	hasTotal bool    // the script has declared where its steps end
 }
 
-// note records that a number of steps has taken the script to a position.
-func (p *progress) note(position float64, steps int) {
+// note records that a number of steps has taken the script to a position. total is 0 if it is unknown.
+func (p *progress) note(position float64, steps int, total uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.hasTotal = total > 0
 	if position > p.furthest {
 		p.newSteps += min(steps, int(math.Ceil(position-p.furthest)))
 		p.furthest = position
 	}
 }
 
-// wasMade reports whether the script has made progress since the last call.
-func (p *progress) wasMade() bool {
+// wasMade reports whether the script has made progress since the last call, in a start of a given length. A script
+// without a total may begin its loop anew and fail at the same place for ever, so its short starts never count.
+func (p *progress) wasMade(length time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	made := p.newSteps >= minNewSteps
+	made := p.newSteps >= minNewSteps && (p.hasTotal || length > maxBackoff)
 	p.newSteps = 0
 	return made
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/config"
@@ -18,11 +19,13 @@ func TestOnlyProgressResetsTheCountOfRestarts(t *testing.T) {
 	for name, c := range map[string]struct {
 		from, steps []int // of each start
 		cannotSkip  bool
+		lacksTotal  bool
 		wantError   int // the start whose error the user sees
 	}{
 		"it repeats its steps":       {from: []int{0, 0}, steps: []int{9, 9}, wantError: 1},
 		"it advances once":           {from: []int{0, 5, 5}, steps: []int{9, 9, 9}, wantError: 2},
 		"only the others advance":    {from: []int{0, 100}, steps: []int{9, 1}, wantError: 1},
+		"it has no total":            {from: []int{0, 9}, steps: []int{9, 9}, lacksTotal: true, wantError: 1},
 		"its loop could not go back": {from: []int{0}, steps: []int{9}, cannotSkip: true, wantError: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -36,6 +39,9 @@ func TestOnlyProgressResetsTheCountOfRestarts(t *testing.T) {
 				}
 				for i := range c.steps[starts-1] {
 					done := remote.Step{Steps: 1, Batch: remote.Batch{CannotSkip: c.cannotSkip}}
+					if !c.lacksTotal {
+						done.Total = 1000
+					}
 					s.MarkTrained(float64(c.from[starts-1]+i+1), done)
 				}
 			}
@@ -56,14 +62,16 @@ func TestOnlyProgressResetsTheCountOfRestarts(t *testing.T) {
 
 func TestTheCheckpointsOfAnotherAgentShowProgress(t *testing.T) {
 	t.Parallel()
-	saved, starts := []int{50, 60, 70, 70}, 0 // before the first start, and after each
-	s := Start(Config{
-		Worker:      config.Worker{Command: []string{"false"}, Restarts: 1},
-		BeforeStart: func() { starts++ },
-		SavedSteps:  func() int { return saved[starts] },
-	}, "", nil, t.Logf)
-	s.SetResumed(false)
-	if exit := <-s.Exited(); starts != 3 {
-		t.Errorf("after %d starts: %v", starts, exit.Err)
+	saved := 0
+	s := Supervisor{config: Config{SavedSteps: func() int { return saved }}}
+	for _, start := range []struct {
+		saved  int
+		length time.Duration
+		want   bool
+	}{{50, time.Hour, true}, {50, time.Hour, false}, {60, time.Second, false}, {70, time.Hour, true}} {
+		saved = start.saved
+		if got := s.hasProgressed(start.length); got != start.want {
+			t.Errorf("%+v: got %t", start, got)
+		}
 	}
 }

@@ -127,7 +127,7 @@ func (s *Supervisor) SetResumed(resumes bool) {
 // run restarts the script until it succeeds, exhausts its restarts or is stopped. Only progress resets the count.
 func (s *Supervisor) run() {
 	s.explainLauncher()
-	s.hasProgressed() // the steps of an earlier script are not those of this one
+	s.hasProgressed(0) // the steps of an earlier script are not those of this one
 	var failures []failure
 	backoff := minBackoff
 	for {
@@ -140,8 +140,7 @@ func (s *Supervisor) run() {
 		if s.endsWithTheRun(err) {
 			return
 		}
-		if s.hasProgressed() {
-			s.trained.Store(true)
+		if s.hasProgressed(time.Since(began)) {
 			backoff, failures = minBackoff, nil
 		}
 		if s.listener() == nil && time.Since(began) > maxBackoff {
@@ -171,13 +170,13 @@ func (s *Supervisor) run() {
 	}
 }
 
-// hasProgressed reports whether the script has made progress since the last call.
-func (s *Supervisor) hasProgressed() bool {
+// hasProgressed reports whether the script has made progress since the last call, in a start of a given length.
+func (s *Supervisor) hasProgressed(length time.Duration) bool {
 	if s.config.SavedSteps != nil {
 		steps := s.config.SavedSteps()
-		s.progress.note(float64(steps), steps)
+		s.progress.note(float64(steps), steps, 0)
 	}
-	return s.progress.wasMade()
+	return s.progress.wasMade(length)
 }
 
 // mayReturn reports whether another start of a script that has failed with err could continue the run.
@@ -336,7 +335,7 @@ func (s *Supervisor) Exited() <-chan Exit {
 // the agent again.
 func (s *Supervisor) MarkTrained(position float64, done remote.Step) {
 	s.trained.Store(true)
-	s.progress.note(position, done.Steps)
+	s.progress.note(position, done.Steps, done.Total)
 	if done.Batch.CannotSkip {
 		s.cannotSkip.Store(true)
 	}
