@@ -246,8 +246,19 @@ def test_a_refusal_at_one_rank_reaches_all():
 def test_the_run_waits_for_a_state_that_needs_longer_than_its_log_and_its_timeout(tmp_path):
     shutil.copy(HERE / "scripts/large_state.py", tmp_path)
     settings = "--set=train.batches=shared --set=worker.restarts=1 --set=worker.timeout=10s"
-    output = launch(tmp_path, "large_state.py 800 60000000", f"--peers=2 --link=20Mbit {settings}")
+    # By step 70, the donor no longer has all sums since the first checkpoint.
+    output = launch(tmp_path, "large_state.py 800 70 60000000", f"--peers=2 --link=20Mbit {settings}")
     donor, receiver = results(tmp_path)
     assert "takes their state of 60 MB" in output and "worker.timeout" not in output, output
     assert donor["weights"] == receiver["weights"]
     assert sum(donor["passes"][str(step)] < 4 for step in range(400, 800)) > 300
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_peer_that_applies_the_sums_since_its_checkpoint_repeats_no_data(tmp_path):
+    shutil.copy(HERE / "scripts/large_state.py", tmp_path)
+    output = launch(tmp_path, "large_state.py 150 5 0", "--peers=2 --set=train.batches=shared --set=worker.restarts=1")
+    donor, receiver = results(tmp_path)
+    assert "method     exact" in output and "W121" not in output, output
+    assert donor["weights"] == receiver["weights"]

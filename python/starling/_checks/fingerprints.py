@@ -69,6 +69,11 @@ class Batches:
         if len(set(inputs)) > 1:  # a constant input, such as positions, says nothing about the data
             self._fingerprint = zlib.crc32(b"".join(inputs))
 
+    def discard(self) -> None:
+        """Give the current window no fingerprint."""
+        self.close()
+        self._inputs = {}
+
     def close(self) -> None:
         """End the current window."""
         if self._hook is not None:

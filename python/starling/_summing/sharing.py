@@ -310,6 +310,11 @@ class Sharing:
         """Whether the current step only takes the state of another peer, and therefore has no loss."""
         return isinstance(self.step, SharedStep) and self.step.loads
 
+    @property
+    def only_follows(self) -> bool:
+        """Whether other peers have trained all of the current step."""
+        return isinstance(self.step, SharedStep) and not self.step.has_had_task
+
     def before_optimizer(self) -> None:
         """Complete the gradient, if the loop has had no earlier occasion."""
         if self.step is not None:

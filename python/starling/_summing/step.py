@@ -176,6 +176,7 @@ class SharedStep(Step):
         self.has_all_rows = False  # the task's gradient is its share of that of the whole batch
         self.lacks_parts = False  # the sum does not cover the batch
         self.answer = WHOLE  # the agent's last instruction
+        self.has_had_task = False  # or else the loop may train another peer's rows, and discard the result
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
@@ -282,6 +283,7 @@ class SharedStep(Step):
         trains = answer.action is Action.TRAIN
         self.task = []
         if trains:
+            self.has_had_task = True
             self._begin_task(_task_of(self.batch, answer))
             self._upload.begin(answer.bits)
         if self.task:

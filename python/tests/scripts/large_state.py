@@ -9,7 +9,7 @@ import time
 import starling
 import torch
 
-STEPS, BALLAST = int(sys.argv[1]), int(sys.argv[2])  # the latter in bytes
+STEPS, DEATH, BALLAST = map(int, sys.argv[1:])  # the last in bytes
 torch.manual_seed(0)
 model = torch.nn.Linear(8, 1)
 optimizer = starling.wrap(torch.optim.Adam(model.parameters(), 0.01), model)
@@ -23,7 +23,7 @@ for step in starling.steps(STEPS):
     optimizer.zero_grad()
     if step == 0:
         optimizer.state[model.weight]["ballast"] = torch.zeros(BALLAST // 4)
-    if step >= 5 and "peer-2" in os.getcwd() and not os.path.exists("died"):
+    if step >= DEATH and "peer-2" in os.getcwd() and not os.path.exists("died"):
         pathlib.Path("died").touch()
         os._exit(1)
 pathlib.Path("result.json").write_text(json.dumps({"weights": model.weight.tolist(), "passes": passes}))
