@@ -270,18 +270,22 @@ func TestNoFaultDuringLargeCopiesStallsTheSums(t *testing.T) {
 }
 
 func TestAJoiningPeerWaitsForATrainerThatRestarts(t *testing.T) {
-	n := newNetwork(t, 1, 2, true)
-	joiner, restarted := n.peers[0], n.peers[1]
-	joiner.head = Head{Step: 5}
-	n.agenda = slices.DeleteFunc(n.agenda, func(a action) bool { return a.at == 0 })
-	n.step(restarted, Detach{})
-	n.begin(joiner, 3)
-	n.after(10*patience, func() {
-		if joiner.head.Step != 5 {
-			t.Errorf("the joining peer has gone on to step %d", joiner.head.Step)
+	for depth := range uint64(2) {
+		n := newNetwork(t, 1, 2, true)
+		joiner, restarted := n.peers[0], n.peers[1]
+		joiner.head = Head{Step: 5, Depth: depth}
+		n.agenda = slices.DeleteFunc(n.agenda, func(a action) bool { return a.at == 0 })
+		n.step(restarted, Detach{})
+		n.begin(joiner, 3)
+		n.after(10*patience, func() {
+			if joiner.head.Step != 5 {
+				t.Errorf("depth %d: the joining peer has gone on to step %d", depth, joiner.head.Step)
+			}
+			n.begin(restarted, 1)
+		})
+		n.run()
+		if depth == 0 { // or else its own state is the better one, because the other has none
+			n.requireMissed(0)
 		}
-		n.begin(restarted, 1)
-	})
-	n.run()
-	n.requireMissed(0)
+	}
 }

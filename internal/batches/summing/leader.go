@@ -27,7 +27,8 @@ func (m *Machine) isNextLeader() bool {
 // awaitsDonor reports whether this peer has joined without an optimizer's state, and another peer's trainer is about to
 // return, perhaps with one. A step in the meantime would leave the path of one machine, and yet beat an early state.
 func (m *Machine) awaitsDonor() bool {
-	lacksState := m.self.Head.Step > 0 && m.self.Head.Depth == 0
+	// A trainer reports the depth 1 for a state of unknown origin, such as that of its own, older checkpoint.
+	lacksState := m.self.Head.Depth <= 1 && m.self.Head.Depth < m.self.Head.Step
 	isLoading := func(l *link) bool { return l.Training && l.Phase == Absent && !l.silent }
 	return lacksState && m.find(isLoading) != nil && !m.passed(m.round.opened.Add(hungAfter))
 }
