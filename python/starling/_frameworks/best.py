@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+import logging
+import os
+from collections.abc import Callable
 from typing import Any
 
+from .._auto import folders
 from .._devices.shards import is_sharded
 from .._restore import weights
+from .._summing import ranks
 from ..mesh import Mesh
+from .ledger import Ledger
+
+log = logging.getLogger("starling")
 
 
 class BestWeights:
@@ -31,11 +37,19 @@ class BestWeights:
             weights.check(values, weights.trained(self._model))
         self.values = values if self._is_whole else []
 
-    @contextmanager
-    def in_model(self) -> Iterator[None]:
-        """Give the model those weights for a time, so that its trainer can save them."""
+    def write_missed(self, path: str, ledger: Ledger, save: Callable[[], object]) -> None:
+        """Write the best checkpoint unless this peer has it. save writes the model to path. This is a collective."""
+        if ranks.from_first(lambda: ledger.has(path) or folders.is_restricted(path)):
+            return
+        if self.values:
+            self._save_in_model(save)
+            ranks.gather(None)  # the other ranks read what the first has written
+        elif not os.path.exists(path):
+            log.warning("this peer has missed the best checkpoint, %s: take the files of another peer", path)
+
+    def _save_in_model(self, save: Callable[[], object]) -> None:
         weights.exchange(self.values, weights.trained(self._model))
         try:
-            yield
+            save()
         finally:
             weights.exchange(self.values, weights.trained(self._model))

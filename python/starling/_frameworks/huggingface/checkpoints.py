@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import shutil
 from collections.abc import Callable
 from typing import Any
 
-from ..._auto import folders
 from ..._hooks.trainer import Overrides
-from ..._summing import ranks
 from ...mesh import Mesh
 from ..best import BestWeights
 from ..ledger import Ledger
-
-log = logging.getLogger("starling")
 
 PREFIX = "checkpoint-"
 
@@ -63,16 +58,10 @@ class Checkpoints:
 
     def _write_best(self) -> None:
         """Write the model of the best checkpoint, if this peer has missed that."""
-        folder, is_loaded = self._trainer.state.best_model_checkpoint, self._is_loaded
-        self._is_loaded = False
-        if not is_loaded or ranks.from_first(lambda: self._ledger.has(folder) or folders.is_restricted(folder)):
-            return
-        if self._best.values:
-            with self._best.in_model():
-                self._trainer.save_model(folder, _internal_call=True)
-            ranks.gather(None)  # the other ranks read what the first has written
-        elif not os.path.exists(folder):
-            log.warning("this peer has missed the best checkpoint, %s: take the files of another peer", folder)
+        if self._is_loaded:
+            self._is_loaded = False
+            folder = self._trainer.state.best_model_checkpoint
+            self._best.write_missed(folder, self._ledger, lambda: self._trainer.save_model(folder, _internal_call=True))
 
     def complete(self) -> None:
         """End a training that has not been stopped."""

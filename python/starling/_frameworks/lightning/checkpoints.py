@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import logging
 import os
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..._auto import folders
 from ..._hooks.trainer import Overrides, overriding
-from ..._summing import ranks
 from ...mesh import Mesh
 from ..best import BestWeights
 from ..ledger import Ledger
 from . import loggers
-
-log = logging.getLogger("starling")
 
 PATHS = ("best_model_path", "kth_best_model_path", "last_model_path")  # attributes of a ModelCheckpoint
 SCORES = ("best_model_score", "current_score", "kth_value")
@@ -91,19 +86,11 @@ class Checkpoints:
         """End a training that has not been stopped. Write the best models that this peer has missed."""
         for callback in self._callbacks:
             if callback.state_key in self._unwritten:
-                self._write_best(callback.best_model_path, self._best[callback.state_key])
+                save = partial(self._trainer.save_checkpoint, callback.best_model_path, weights_only=True)
+                self._best[callback.state_key].write_missed(callback.best_model_path, self._ledger, save)
         self._remove_outdated()
         for each in self._ledger, *self._ledgers:
             each.remove()
-
-    def _write_best(self, path: str, best: BestWeights) -> None:
-        if ranks.from_first(lambda: self._ledger.has(path) or folders.is_restricted(path)):
-            return
-        if best.values:
-            with best.in_model():
-                self._trainer.save_checkpoint(path, weights_only=True)
-        elif not os.path.exists(path):
-            log.warning("this peer has missed the best checkpoint, %s: take the files of another peer", path)
 
     def release(self) -> None:
         """Undo the patches."""
