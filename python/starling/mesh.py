@@ -119,6 +119,8 @@ class Mesh:
             Mesh.current = previous
             if own is not None:
                 error.args = (own_agent.reword(str(error)),)
+            elif error.code == "stopped":  # the agent says why
+                raise SystemExit(f"starling: {error}") from None
             raise
         except OSError as error:
             if own is not None:

@@ -41,6 +41,8 @@ type link struct {
 	ahead     Step      // the sum of the steps that it has answered
 	last      Place     // the position that it sent with the last of them
 	began     time.Time // when the trainer's turn began
+
+	hasHadTurn bool // the trainer, since it has attached
 }
 
 // Step describes what a trainer has done since the agent's last turn.
@@ -186,6 +188,7 @@ func (l *link) endTurn(m Message, steps int) error {
 	l.credit, l.ahead, l.last = steps, Step{}, *m.Place
 	l.last.Data = nil
 	l.agentTurn, l.began = false, time.Now()
+	l.hasHadTurn = true
 	return m.Write(l.conn)
 }
 

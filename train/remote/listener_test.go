@@ -234,3 +234,22 @@ func TestNoRoomForParameters(t *testing.T) {
 	}
 	attach(t, d, Sent, vector(2))
 }
+
+func TestAnAttachingTrainerIsToldThatItsAgentStops(t *testing.T) {
+	t.Parallel()
+	d := open(t, Config{})
+	c, err := Attach(d.config.Socket, Shared, vector(2))
+	check(t, err)
+	defer c.Close()
+	turned := make(chan error, 1)
+	go func() {
+		_, err := c.Turn(0, 0)
+		turned <- err
+	}()
+	trainer := <-d.Trainers()
+	trainer.Dismiss()
+	if refusal, ok := errors.AsType[*Error](<-turned); !ok || refusal.Code != codeStopped {
+		t.Errorf("the trainer has got %v", refusal)
+	}
+	check(t, trainer.Release())
+}

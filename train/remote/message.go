@@ -214,6 +214,8 @@ const (
 	CodeBusy    Code = "busy"
 	CodeMemory  Code = "memory"
 	CodeValues  Code = "values"
+
+	codeStopped Code = "stopped"
 )
 
 // Error is an error that is sent to the other side.

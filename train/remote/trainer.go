@@ -314,6 +314,17 @@ func (t *Trainer) Refuse(code Code, format string, args ...any) error {
 // Close ends the connection from any goroutine; the trainer's methods return errors from then on.
 func (t *Trainer) Close() { _ = t.link.end(errClosed) }
 
+// Dismiss is Close for an agent that ends. It tells a trainer that is still attaching why it gets no turn.
+func (t *Trainer) Dismiss() {
+	t.link.mu.Lock()
+	isAttaching := !t.link.hasHadTurn
+	t.link.mu.Unlock()
+	if isAttaching {
+		_ = t.Refuse(codeStopped, "the agent has stopped before the script's first step")
+	}
+	t.Close()
+}
+
 // Release closes the trainer and frees its memory. It must be called from the goroutine that calls the other methods,
 // and none of them may be called afterwards.
 func (t *Trainer) Release() error {

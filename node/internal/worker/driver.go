@@ -284,7 +284,7 @@ func (d *driver) close(params []float32, why string, abort <-chan struct{}) erro
 	}
 	notified := d.trainer != nil && why != "" && d.stop(params, why)
 	if d.trainer != nil && !notified {
-		d.trainer.Close() // a client defers SIGTERM while it is connected
+		d.trainer.Dismiss() // a client defers SIGTERM while it is connected
 	}
 	var err error
 	if d.script != nil {

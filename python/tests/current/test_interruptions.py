@@ -12,6 +12,7 @@ import socket
 import subprocess
 import time
 from contextlib import suppress
+from functools import partial
 
 import numpy as np
 import pytest
@@ -74,9 +75,12 @@ class Run:
         have_started = all((folder / "started").exists() for folder in folders)
         return have_started and any(step <= each for folder in folders for each in steps_of(folder))
 
-    def reach(self, step):
+    def training(self):
+        return [name for name in self.agents if len(steps_of(self.folder / name)) > 1]
+
+    def wait_until(self, holds):
         deadline = time.monotonic() + PATIENCE
-        while not self.has_reached(step):
+        while not holds():
             assert time.monotonic() < deadline and any(a.poll() is None for a in self.agents.values()), self.logs()
             time.sleep(0.005)
 
@@ -114,9 +118,10 @@ class Run:
             self.kill([one])
             return self.start([one], names)
         else:
-            chosen = names if fault == "all scripts" else [one]
             # An agent does not restart a script that ends before its first step.
-            return [self.kill_script(name) for name in chosen if len(steps_of(self.folder / name)) > 1]
+            self.wait_until(self.training)
+            chosen = self.training() if fault == "all scripts" else [draw.choice(self.training())]
+            return [self.kill_script(name) for name in chosen]
         names = NAMES[: draw.randint(1, len(NAMES))]
         return self.start(names, names)
 
@@ -145,7 +150,7 @@ def check(tmp_path, loop, features, faults, settings, draw):
     try:
         run.start(NAMES[:2], NAMES[:2])
         for step, fault in faults:
-            run.reach(step)
+            run.wait_until(partial(run.has_reached, step))
             run.inject(fault, draw)
         names = run.end()
     finally:
@@ -159,8 +164,7 @@ def check(tmp_path, loop, features, faults, settings, draw):
             if "own" in features and key in ("log", "average"):  # its checkpoint lacks those, and may be the latest
                 continue
             np.testing.assert_allclose(result[key], wanted, atol=1e-4, err_msg=f"{key} of {name}\n{run.logs()}")
-    was_attaching = "the agent is gone" in run.logs()  # a script, when its agent was stopped
-    assert trained and ("Traceback" not in run.logs() or was_attaching), run.logs()
+    assert trained and "Traceback" not in run.logs(), run.logs()
     found = set().union(*(checkpoints_of(tmp_path / name) for name in NAMES))
     assert checkpoints_of(lone) <= found and not any(re.search(r"-v\d", name) for name in found)
     if {fault for _, fault in faults} <= {"stop"} and "a" in trained:
