@@ -251,18 +251,7 @@ func TestNoFaultDuringLargeCopiesStallsTheSums(t *testing.T) {
 				p.offer.Eager = seed%3 == 0
 				p.restartsAt = n.random.Uint64N(testSteps / 2)
 			}
-			for range 5 {
-				pair := n.random.Perm(len(n.peers))
-				p, q, length := n.peers[pair[0]], n.peers[pair[1]], n.upTo(n.upTo(2*maxIdle))
-				fault := []func(){
-					func() { n.cut(p, q); n.after(length, func() { n.link(p, q) }) },
-					func() { n.cut(p, q); n.link(p, q) },
-					func() { p.delay = length },
-					func() { n.freeze(p, length) },
-					func() { n.kill(n.peers[max(pair[0], 1)]) },
-				}[n.random.IntN(5)]
-				n.after(n.upTo(maxIdle), fault)
-			}
+			n.drawFaults(5, maxIdle, 2*maxIdle)
 			n.run()
 			n.requireMissed(0)
 		})
@@ -270,22 +259,24 @@ func TestNoFaultDuringLargeCopiesStallsTheSums(t *testing.T) {
 }
 
 func TestAJoiningPeerWaitsForATrainerThatRestarts(t *testing.T) {
-	for depth := range uint64(2) {
+	for _, hasMoments := range []bool{false, true} {
 		n := newNetwork(t, 1, 2, true)
 		joiner, restarted := n.peers[0], n.peers[1]
-		joiner.head = Head{Step: 5, Depth: depth}
+		joiner.head, joiner.moments = Head{Step: 5}, hasMoments
+		restarted.head = Head{Step: 3, Depth: 3}
+		for i := range 3 * testParts {
+			restarted.counts[i] = 1
+		}
 		n.agenda = slices.DeleteFunc(n.agenda, func(a action) bool { return a.at == 0 })
 		n.step(restarted, Detach{})
 		n.begin(joiner, 3)
 		n.after(10*patience, func() {
 			if joiner.head.Step != 5 {
-				t.Errorf("depth %d: the joining peer has gone on to step %d", depth, joiner.head.Step)
+				t.Errorf("with moments: %v; the joining peer has gone on to step %d", hasMoments, joiner.head.Step)
 			}
 			n.begin(restarted, 1)
 		})
 		n.run()
-		if depth == 0 { // or else its own state is the better one, because the other has none
-			n.requireMissed(0)
-		}
+		n.requireMissed(0)
 	}
 }

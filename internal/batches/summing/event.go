@@ -53,6 +53,8 @@ type Begin struct {
 	Step  uint64 `json:"step"`  // the position of the batch on the run's clock
 	Clock uint64 `json:"clock"` // the position to which the trainer will skip in any case, if that is later
 	Depth uint64 `json:"depth"` // see Head
+	// Moments says that its optimizer has a state. At depth 0 that is of unknown origin, but better than none.
+	Moments bool `json:"moments"`
 	// Probe may be nil unless the last instruction was Describe.
 	Probe *Probe `json:"probe"`
 	// Origin is 0 if the trainer's state has changed only as instructed. Otherwise it is a hash of that state.

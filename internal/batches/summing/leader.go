@@ -24,13 +24,11 @@ func (m *Machine) isNextLeader() bool {
 	return first == m.self && hasWaited && !m.awaitsDonor()
 }
 
-// awaitsDonor reports whether this peer has joined without an optimizer's state, and another peer's trainer is about to
+// awaitsDonor reports whether this peer has joined without the run's state, and another peer's trainer is about to
 // return, perhaps with one. A step in the meantime would leave the path of one machine, and yet beat an early state.
 func (m *Machine) awaitsDonor() bool {
-	// A trainer reports the depth 1 for a state of unknown origin, such as that of its own, older checkpoint.
-	lacksState := m.self.Head.Depth <= 1 && m.self.Head.Depth < m.self.Head.Step
 	isLoading := func(l *link) bool { return l.Training && l.Phase == Absent && !l.silent }
-	return lacksState && m.find(isLoading) != nil && !m.passed(m.round.opened.Add(hungAfter))
+	return m.trainer.lacksState && m.find(isLoading) != nil && !m.passed(m.round.opened.Add(hungAfter))
 }
 
 func (m *Machine) resign() {

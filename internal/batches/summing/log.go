@@ -78,6 +78,7 @@ func (m *Machine) append(r record) {
 func (m *Machine) moveHead(h Head) {
 	m.self.Head = h
 	m.self.Plan = nil
+	m.trainer.lacksState = false
 	m.round = round{opened: m.now, terms: map[uint64]bool{}}
 	m.cancelCopy()
 	m.checkFull()

@@ -33,18 +33,7 @@ func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 				}
 			}
 			const faults = 5
-			for range faults {
-				pair := n.random.Perm(len(n.peers))
-				p, q, length := n.peers[pair[0]], n.peers[pair[1]], n.upTo(n.upTo(5*protocol.Second))
-				fault := []func(){
-					func() { n.cut(p, q); n.after(length, func() { n.link(p, q) }) },
-					func() { n.cut(p, q); n.link(p, q) },
-					func() { p.delay = length },
-					func() { n.freeze(p, length) },
-					func() { n.kill(n.peers[max(pair[0], 1)]) },
-				}[n.random.IntN(5)]
-				n.after(n.upTo(6*protocol.Second), fault)
-			}
+			n.drawFaults(faults, 6*protocol.Second, 5*protocol.Second)
 			if n.run(); repeats {
 				n.requireMissed(0)
 			} else {

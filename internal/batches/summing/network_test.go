@@ -69,6 +69,7 @@ type testPeer struct {
 	offset  float32           // on its probe, until it loads a state
 	delay   protocol.Duration // of its next task
 	broken  bool              // its gradients are NaN
+	moments bool              // see Begin
 	dead    bool
 	frozen  bool
 	held    []func() // what waits for the end of its freeze
@@ -209,6 +210,22 @@ func (n *network) freeze(p *testPeer, length protocol.Duration) {
 	n.after(length, p.thaw)
 }
 
+// drawFaults schedules random faults that begin within some time. The first peer survives them.
+func (n *network) drawFaults(count int, within, longest protocol.Duration) {
+	for range count {
+		pair := n.random.Perm(len(n.peers))
+		p, q, length := n.peers[pair[0]], n.peers[pair[1]], n.upTo(n.upTo(longest))
+		fault := []func(){
+			func() { n.cut(p, q); n.after(length, func() { n.link(p, q) }) },
+			func() { n.cut(p, q); n.link(p, q) },
+			func() { p.delay = length },
+			func() { n.freeze(p, length) },
+			func() { n.kill(n.peers[max(pair[0], 1)]) },
+		}[n.random.IntN(5)]
+		n.after(n.upTo(within), fault)
+	}
+}
+
 func (p *testPeer) thaw() {
 	held := p.held
 	p.frozen, p.held = false, nil
@@ -320,7 +337,7 @@ func (n *network) begin(p *testPeer, origin uint64) {
 	probe := &Probe{Weights: []float32{1 + p.offset}, Tolerance: float32Tolerance}
 	n.step(p, Begin{
 		Offer: p.offer, Step: p.head.Step, Depth: p.head.Depth, Probe: probe, Origin: origin, Sizes: n.sizes(p.head.Step),
-		Copies: p.copying,
+		Copies: p.copying, Moments: p.moments,
 	})
 }
 

@@ -21,6 +21,8 @@ type trainer struct {
 	sums      Sums
 	timing    timing
 	solo      solo
+
+	lacksState bool // it has begun after the first step without the run's state, and the head has not moved since
 }
 
 func (m *Machine) handleBegin(b Begin) {
@@ -52,11 +54,9 @@ func (m *Machine) handleBegin(b Begin) {
 		t.timing.beginStep(m.now, b)
 		m.checkFull() // a solo may have ended before its first step
 	} else {
-		s.At = Head{Step: b.Step, Depth: b.Depth}
-		if b.Probe != nil && b.Origin != 0 {
-			s.At.Chain = hash(b.Origin, b.Step, b.Depth)
-		}
+		s.At = b.head()
 		m.restartLog(s.At)
+		t.lacksState = b.Depth == 0 && b.Step > 0
 	}
 	if b.Probe != nil {
 		s.Probe = b.Probe
@@ -65,6 +65,18 @@ func (m *Machine) handleBegin(b Begin) {
 			m.compareData(l)
 		}
 	}
+}
+
+// head returns the state of a trainer that does not continue from its last instruction.
+func (b Begin) head() Head {
+	h := Head{Step: b.Step, Depth: b.Depth}
+	if b.Moments {
+		h.Depth = max(h.Depth, 1)
+	}
+	if b.Probe != nil && b.Origin != 0 {
+		h.Chain = hash(b.Origin, h.Step, h.Depth)
+	}
+	return h
 }
 
 // detach takes the peer out of the coming sums. It still serves those in its log.

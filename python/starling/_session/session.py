@@ -149,12 +149,10 @@ class Session:
             self.clock.compare_batches()
         if self.clock.skips:
             self._prepare_to_skip()
-        if self.fingerprints is not None and self.sharing is not None and self.sharing.only_follows:
+        if self.fingerprints is not None and self.sharing is not None and self.sharing.may_repeat_rows:
             self.fingerprints.batches.discard()
         fields = dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
         if self.sharing is not None:
-            if self.shares and self.sharing.has_loader:  # a backup may rightly train the same rows as another peer
-                fields.pop("batches", None)
             fields.update(self.sharing.before_turn())
         else:
             self.training.diverge()

@@ -50,7 +50,6 @@ class Replica:
         self.parameters += [p for key, p in trained.items() if key not in own]
         self.keeps_layers = bool(trained.keys() - set(map(id, self.parameters)))
         self.counts = mesh.session.training.counts
-        self.counts.depth = self.counts.depth or int(any(getattr(each, "state", None) for each in optimizers()))
 
     def buffers(self) -> list[Any]:
         """Return the buffers that peers average."""
@@ -61,6 +60,10 @@ class Replica:
         unregistered = self._mesh.session.unregistered
         objects = [*self._mesh.session.training.followers().values(), *(unregistered.objects() if unregistered else ())]
         return any(hasattr(each, "get_scale") for each in objects)
+
+    def has_moments(self) -> bool:
+        """Report whether an optimizer has a state, which the script may have loaded from a checkpoint of its own."""
+        return any(getattr(each, "state", None) for each in self._all_optimizers())
 
     def min_bits(self) -> int:
         """Return the narrowest code that the optimizers are known to bear."""

@@ -232,6 +232,7 @@ class Sharing:
             "step": clock.origin + batch.number,
             "clock": clock.origin + min(max(clock.step, batch.settled), clock.length),
             "depth": self.replica.counts.depth,
+            "moments": self.replica.has_moments(),
             "copies": overhead.take_copies(),
         }
         if probes:
@@ -311,9 +312,10 @@ class Sharing:
         return isinstance(self.step, SharedStep) and self.step.loads
 
     @property
-    def only_follows(self) -> bool:
-        """Whether other peers have trained all of the current step."""
-        return isinstance(self.step, SharedStep) and not self.step.has_had_task
+    def may_repeat_rows(self) -> bool:
+        """Whether this peer may rightly have trained the same rows as another, as its backup or to have some work."""
+        only_follows = isinstance(self.step, SharedStep) and not self.step.has_had_task
+        return self.offers and self.common and (self.has_loader or only_follows)
 
     def before_optimizer(self) -> None:
         """Complete the gradient, if the loop has had no earlier occasion."""
