@@ -36,7 +36,7 @@ ITEM_SIZES = {dtype: torch.empty(0, dtype=dtype, device="cpu").element_size() fo
 LENGTH = struct.Struct("<Q")
 
 
-class Held(NamedTuple):
+class OfRank(NamedTuple):
     """Stands for a tensor of which only one rank has the values."""
 
     rank: int
@@ -108,7 +108,7 @@ def _describe(value: Any, tensors: list[Any], depth: int) -> Any:
         value = value.item()
     if value is None or isinstance(value, (int, float, str)):
         return value
-    is_plain = type(value) in (torch.Tensor, torch.nn.Parameter, Held)
+    is_plain = type(value) in (torch.Tensor, torch.nn.Parameter, OfRank)
     is_tensor = is_plain or isinstance(value, torch.Tensor) and is_sharded(value)
     if is_tensor and str(value.dtype) not in DTYPES:
         raise ValueError(f"it holds a tensor of {value.dtype}")

@@ -11,7 +11,7 @@ from .._agent.archive import map_leaves
 from .._devices.shards import is_sharded
 from . import ranks
 from .intake import Intake, cut
-from .portable import Held, Slot
+from .portable import OfRank, Slot
 from .replica import Replica, place_state
 
 
@@ -61,7 +61,7 @@ def _held(state: Any, with_values: bool) -> Any:
     def hold(leaf: Any) -> Any:
         if not isinstance(leaf, torch.Tensor):
             return leaf
-        return Held(ranks.own(), leaf.dtype, tuple(leaf.shape), leaf if with_values else None)
+        return OfRank(ranks.own(), leaf.dtype, tuple(leaf.shape), leaf if with_values else None)
 
     return map_leaves(hold, state)
 

@@ -16,7 +16,7 @@ from . import portable
 from .channel import Channel
 from .instruction import Parcel
 from .intake import Intake
-from .portable import Held
+from .portable import OfRank
 from .replica import Replica
 from .wires import Wires
 
@@ -35,14 +35,14 @@ def give(replica: Replica, channel: Channel) -> None:
 
 def _collect(wires: Wires, tensor: Any) -> Iterable[Any]:
     """Return the bytes of a tensor at rank 0."""
-    if isinstance(tensor, Held):
+    if isinstance(tensor, OfRank):
         return wires.receive(tensor.rank, portable.size_of(tensor)) if tensor.rank else portable.bytes_of(tensor.values)
     return portable.bytes_of(_whole(wires, tensor) if is_sharded(tensor) else tensor)
 
 
 def _contribute(wires: Wires, tensor: Any) -> None:
     """Do the part of another rank in _collect."""
-    if isinstance(tensor, Held) and tensor.rank == wires.rank:
+    if isinstance(tensor, OfRank) and tensor.rank == wires.rank:
         wires.send(portable.bytes_of(tensor.values))
     elif is_sharded(tensor):
         _whole(wires, tensor)
