@@ -252,6 +252,7 @@ def test_the_run_waits_for_a_state_that_needs_longer_than_its_log_and_its_timeou
     assert "takes their state of 60 MB" in output and "worker.timeout" not in output, output
     assert donor["weights"] == receiver["weights"]
     assert sum(donor["passes"][str(step)] < 4 for step in range(400, 800)) > 300
+    assert max(list(receiver["passes"].values())[:2]) < 4  # it only passes through the step of a state
 
 
 @pytest.mark.slow

@@ -142,6 +142,8 @@ class RepeatedStep(Step):
     def __init__(self, batch: Batch) -> None:
         super().__init__(batch, common=True, offered=False)
         self.is_recorded = True
+        if batch.layout.repeats:  # other loops may count on all their micro-batches
+            self.task = self.task[:1]
 
 
 class SharedStep(Step):

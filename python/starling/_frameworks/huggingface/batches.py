@@ -114,7 +114,7 @@ class TrainerBatches:
         if not (taken := self._gather(iterator, step.batch) if is_shared else self._take(iterator, step.batch)):
             return [], None
         self._batches, items = read(iter(taken), len(taken), *args, **options)
-        if len(self._batches) == wanted and not is_shared:
+        if len(self._batches) == wanted and not is_shared and len(step.task) >= wanted:
             self._calls = 0
             return self._batches, items
         self._calls = wanted
@@ -165,8 +165,9 @@ class TrainerBatches:
         if isinstance(step, SharedStep):
             model.train()  # as training_step would, even if this peer has no task
             return total.fill_(self._train_shared(run, step))
-        for number, each in enumerate(self._batches, 1):
-            trainer.accelerator.sync_gradients = number == len(self._batches)  # DeepSpeed steps when that is set
+        trained = self._batches[: len(step.task)]
+        for number, each in enumerate(trained, 1):
+            trainer.accelerator.sync_gradients = number == len(trained)  # DeepSpeed steps when that is set
             total += run(sharing.fresh(each))
         return total
 

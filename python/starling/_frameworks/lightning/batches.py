@@ -12,7 +12,7 @@ from ..._hooks import batches, fit_loop
 from ..._hooks.trainer import Overrides
 from ..._loops import sharing
 from ..._summing.sharing import SEVERAL_GRADIENTS, Sharing
-from ..._summing.step import Batch, Piece, SharedStep, Step
+from ..._summing.step import Batch, Piece, RepeatedStep, SharedStep, Step
 from ...mesh import Mesh
 from .logs import Logs
 
@@ -111,8 +111,12 @@ class LightningBatches:
         self._calls += 1
         if self._calls > 1:
             self._sharing.decline(SEVERAL_GRADIENTS)
+        if isinstance(step, RepeatedStep) and piece is None and self._output is not None:
+            return self._with_loss(_loss_of(self._output).item())
         if not isinstance(step, SharedStep) or self._calls > 1:
-            return train(item, *index)
+            output = train(item, *index)
+            self._output = output if _loss_of(output) is not None else self._output
+            return output
         if piece is None:
             output = self._repeat(step)
         else:
@@ -125,7 +129,7 @@ class LightningBatches:
         step.begin_work(piece)
         with self._logs.holding():
             output = train()
-        loss = output["loss"] if isinstance(output, Mapping) else output
+        loss = _loss_of(output)
         self._logs.add(piece, loss)
         if loss is not None:
             self._output = output
@@ -136,7 +140,15 @@ class LightningBatches:
         return output
 
     def _repeat(self, step: SharedStep) -> Any:
-        """Return the last output with the mean loss of the other peers, whose backward pass reaches no parameter."""
-        rest = (sum(step.losses) - float(sum(self._losses.values()))) / (step.batch.length - len(self._losses))
-        loss = torch.tensor(rest, device=self._trainer.lightning_module.device, requires_grad=True)
+        """Return the last output with the mean loss of the other peers."""
+        rest = sum(step.losses) - float(sum(self._losses.values()))
+        return self._with_loss(rest / (step.batch.length - len(self._losses)))
+
+    def _with_loss(self, value: float) -> Any:
+        """Return the last output with a loss whose backward pass reaches no parameter."""
+        loss = torch.tensor(value, device=self._trainer.lightning_module.device, requires_grad=True)
         return {**self._output, "loss": loss} if isinstance(self._output, Mapping) else loss
+
+
+def _loss_of(output: Any) -> Any:
+    return output["loss"] if isinstance(output, Mapping) else output
