@@ -117,6 +117,8 @@ class Mesh:
             self.idle = not self.session.stopped
         except Refused as error:
             Mesh.current = previous
+            if own is not None and error.code == "stopped":
+                raise own.ended(error) from error
             if own is not None:
                 error.args = (own_agent.reword(str(error)),)
             elif error.code == "stopped":  # the agent says why
@@ -124,8 +126,7 @@ class Mesh:
             raise
         except OSError as error:
             if own is not None:
-                why = own.last_words() or str(error)
-                raise ConnectionError(f"the agent has ended, and starling.start starts it again: {why}") from error
+                raise own.ended(error) from error
             raise ConnectionError(
                 f"no agent at STARLING_SOCKET={self.session.socket} ({error}): start it with starling up, "
                 "or unset STARLING_SOCKET to train alone"

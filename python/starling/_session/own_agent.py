@@ -144,6 +144,11 @@ class Agent:
             return f"it was killed by signal {-code}"
         return error if found else text if code else "the run is over"
 
+    def ended(self, error: Exception) -> ConnectionError:
+        """Return the error for a script that has lost this agent while it attached."""
+        why = self.last_words() or str(error)
+        return ConnectionError(f"the agent has ended, and starling.start starts it again: {why}")
+
     def release(self) -> None:
         """Close this process's end of the pipe. The agent then stops the run."""
         if self._process.stdin is not None:
