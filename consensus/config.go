@@ -39,6 +39,8 @@ type Config struct {
 	Roster *Roster
 	// Join says that the run has already begun. The peer replaces Params by the average of its neighbours' estimates.
 	Join bool
+	// Founding applies with Join, if no other peer has a model.
+	Founding protocol.Founding
 	// Held says that the driver holds the first block until the neighbours are linked. A peer that joins from the
 	// initial model then does not wait for their estimates too: they may be joining themselves.
 	Held bool
@@ -96,6 +98,7 @@ func (c Config) exchange() exchange.Config {
 	return exchange.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: len(c.Params) + c.InPlace,
 		Seed: c.Seed, Join: c.Join, SaveEvery: c.SaveEvery, Split: c.Split, Samples: c.Samples, Clocked: o.Clocked,
+		Founding:   c.Founding,
 		LocalSteps: o.LocalSteps, EqualWeights: o.Weights == Constant, RateCap: o.RateCap, Attackers: o.Attackers,
 	}
 }

@@ -64,6 +64,7 @@ func newLoop(ctx context.Context, n *Node) *loop {
 		Members: n.members, Contacts: n.mesh.Contacts, Unlinked: n.mesh.Unlinked,
 		Stats: n.mesh.Stats, Command: n.options.Command,
 		Now: n.now, Meter: n.meter, Say: n.options.Say, ModelBytes: 4 * int64(n.model.Params),
+		AwaitsFounder: n.founding() == protocol.AwaitsFounder,
 	})
 	return l
 }

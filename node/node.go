@@ -174,6 +174,7 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 			// Testnet peers start together, so only one that opens late needs a state transfer.
 			Join:        n.config.Testnet == nil || time.Now().After(n.origin),
 			SerialCodec: n.model.Large(), Split: cores.Split, Recycle: n.recycle,
+			Founding: n.founding(),
 		},
 		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),

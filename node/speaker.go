@@ -56,6 +56,18 @@ func (n *Node) openSpeaker() (config.Worker, error) {
 	return c, nil
 }
 
+// founding makes the initial model of the first speaker that of the run, if the run waits for that peer in any case.
+func (n *Node) founding() protocol.Founding {
+	c := n.config
+	switch speakers := c.Worker.Speakers; {
+	case n.speaker == nil || c.Train.MinPeers < len(speakers) || len(speakers) < 2:
+		return protocol.FoundsIfFirst
+	case speakers[0] == c.Name:
+		return protocol.Founds
+	}
+	return protocol.AwaitsFounder
+}
+
 func (n *Node) closeSpeaker() {
 	if n.speaker != nil {
 		n.stopSpeaker()

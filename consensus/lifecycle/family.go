@@ -41,7 +41,7 @@ func (wholeModels) take(m *Machine, e consensus.StateFetched) bool {
 	switch {
 	case e.Snapshot.Params != nil:
 		m.adopt(e.Snapshot, e.Donors)
-	case m.awaitsInitialModel(e.Stateless) && m.join.retries < joinRetries:
+	case m.awaitsInitialModel(e.Stateless):
 		m.join.retries++
 		m.join.fetchAt = m.now.Add(health.MinTimeout)
 		return false

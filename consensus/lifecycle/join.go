@@ -6,6 +6,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/lineage"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // join is the state of a peer that has no links, because it fetches the state of the run.
@@ -33,8 +34,12 @@ type fetch struct {
 	received bool // a part
 }
 
-// joinRetries bounds how often a peer asks again while another peer initialises the run.
-const joinRetries = 40
+const (
+	// joinRetries bounds how often a peer asks again while another peer initialises the run.
+	joinRetries = 40
+	// founderRetries does so for a peer that waits for the founder, whose script may still be loading.
+	founderRetries = int(health.StallTimeout / health.MinTimeout)
+)
 
 // beginJoin prepares to fetch a model like the one in a report, or any model if that has no ID.
 func (m *Machine) beginJoin(like consensus.Lineage) {
@@ -90,10 +95,17 @@ func (m *Machine) handleStateFetched(e consensus.StateFetched) {
 }
 
 // awaitsInitialModel reports whether another peer must supply the initial model. The average of independently
-// initialised models is useless, so peers that start together all take the model of the lowest name.
+// initialised models is useless, so peers that start together all take the model of the founder, or else of the lowest
+// name.
 func (m *Machine) awaitsInitialModel(stateless []consensus.Peer) bool {
-	return m.config.OwnInitial && m.join.want.Lineage == 0 &&
-		slices.ContainsFunc(stateless, func(p consensus.Peer) bool { return p < m.config.Self })
+	switch {
+	case !m.config.OwnInitial || m.join.want.Lineage != 0 || m.config.Founding == protocol.Founds:
+		return false
+	case m.config.Founding == protocol.AwaitsFounder && m.Steps() == 0:
+		return m.join.retries < founderRetries
+	}
+	precedes := func(p consensus.Peer) bool { return p < m.config.Self }
+	return m.join.retries < joinRetries && slices.ContainsFunc(stateless, precedes)
 }
 
 // adopt replaces the recipe's machine with one that starts from s.

@@ -105,6 +105,10 @@ var running = []Entry{
 		"Run the same command again, which trains those steps.",
 	},
 	{
+		"W137", "A peer computes other results than the others, or reads other data. Its gradients no longer count.",
+		"Correct what the message names, and start that peer again. If the summary names spoiled steps, train anew.",
+	},
+	{
 		"W140", "Another peer has trained a model that began from other initial weights, so the two are not averaged.",
 		"Stop all peers of the model that you give up, and start each with --fresh, which keeps its checkpoints.",
 	},

@@ -225,6 +225,11 @@ var python = []Entry{
 		"Use the model of one peer, or turn the option off.",
 	},
 	{
+		"this host's initial weights differ",
+		"The script has loaded or drawn other weights than that of the first host, and has received those.",
+		"Give all hosts the same revision of the model. If only a new layer differs, nothing is needed.",
+	},
+	{
 		"this peer does not share its batches",
 		"The peers cannot divide the batches of this script. They use the gain instead.",
 		"Remove the cause that the message names, or set train.batches: whole.",

@@ -111,7 +111,7 @@ class Mesh:
         self.session.succession = Succession(previous, self)
         own = own_agent.at(self.session.address)
         try:
-            with explaining(previous, self), self.session.succession.keeping_edits():
+            with explaining(previous, self), self.session.succession.keeping_edits(), self.session.origin.joining():
                 self.connection.attach(SILENCE)
                 self.session.after_turn(changed=True)
             self.idle = not self.session.stopped

@@ -90,7 +90,7 @@ def test_an_agent_that_dies_during_a_sum_leaves_a_gradient_of_the_whole_batch():
     for p in parameters:
         p.grad = torch.ones(300)
     vector = agent.upload.vector
-    vector.factor = 0.25  # the sum then has 0.25, and a portion of one eighth stands for 2
+    vector.weight = 0.25  # the sum then has 0.25, and a portion of one eighth stands for 2
     assert not agent.exchange(32)
     vector.keep_own(8)
     values = torch.cat([p.grad for p in vector.parameters])

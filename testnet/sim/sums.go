@@ -127,6 +127,12 @@ func (n *Network) instruct(p *peer, i summing.Instruction) {
 	switch {
 	case i.Action == summing.Describe:
 		n.stepSums(p, r.Describe())
+	case i.Action == summing.Train && i.Audit != summing.NoAudit:
+		n.work(p, stretch(p.Pace(), p.slow*r.AuditFraction(i.Audit)), func() {
+			n.stepSums(p, r.Audit(i.Audit))
+			i.Audit = summing.NoAudit
+			n.instruct(p, i)
+		})
 	case i.Action == summing.Train:
 		work := stretch(p.Pace(), p.slow*r.Fraction(i.Task))
 		n.work(p, work, func() {

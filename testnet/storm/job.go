@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/topology"
@@ -21,8 +22,9 @@ type job struct {
 	problem quadratic
 	steps   []time.Duration // the mean step time, by vertex
 	latency consensus.Duration
-	faults  []jobFault // in the order of their progress
-	timer   *stepTimer // nil unless the steps have a known time
+	faults  []jobFault  // in the order of their progress
+	timer   *stepTimer  // nil unless the steps have a known time
+	spoiled *audit.Span // the sums that a wrong peer has changed; nil if there is no such peer
 }
 
 // String describes the job for a trace.

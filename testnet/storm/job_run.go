@@ -81,9 +81,12 @@ func (r *jobRun) run() {
 	}
 	r.checkReports()
 	r.checkAgreement()
-	if r.problem.exact {
+	switch {
+	case r.spoiled != nil:
+		r.checkSpoiled()
+	case r.problem.exact:
 		r.checkExact()
-	} else {
+	default:
 		r.checkErrors()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -89,6 +90,9 @@ type descent struct {
 	gradient []float32
 	// momentum counts as the optimizer's state in an exact problem, and is otherwise nil.
 	momentum []float32
+
+	wrong   *miscalculation // or nil
+	spoiled *audit.Span     // see job
 }
 
 func newDescent(q quadratic, random *rand.Rand) *descent {
@@ -140,6 +144,7 @@ func (d *descent) Gradient(x, gradient []float32) float32 {
 	} else {
 		addNoise(gradient, d.noise/math.Sqrt(t.Fraction()), d.random)
 	}
+	d.wrong.apply(gradient, d.step)
 	return float32(squaredError(x))
 }
 
@@ -157,6 +162,7 @@ func addNoise(gradient []float32, magnitude float64, random rand.Source) {
 }
 
 func (d *descent) Apply(x, gradient []float32) {
+	d.noteSum(x, gradient)
 	if d.exact {
 		vec.Combine(d.momentum, vec.Scaled(0.5, gradient), 0.5, d.momentum)
 		gradient = d.momentum

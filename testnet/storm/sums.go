@@ -14,10 +14,11 @@ import (
 
 // Sums is Campaign for short jobs whose peers must share every batch. Besides the invariants of any job, they have:
 //
-//	inexact  a model is that of one machine up to rounding, so it has each part of each batch exactly once
-//	stalled  a freeze of other peers lengthens a step by at most two steps and 0.5 s, if there is no other fault
+//	inexact    a model is that of one machine up to rounding, so it has each part of each batch exactly once
+//	stalled    a freeze of other peers lengthens a step by at most two steps and 0.5 s, if there is no other fault
+//	unnoticed  a peer with wrong gradients changes the sums for at most 20 steps, if the budget of the audits allows that
 func Sums(ctx context.Context, first, count uint64, report func(Outcome)) error {
-	return campaign(ctx, jobTrial(drawFrozenSums).repeated, first, count, report)
+	return campaign(ctx, jobTrial(drawAllSums).repeated, first, count, report)
 }
 
 // drawSums is drawJob for peers that share every batch.

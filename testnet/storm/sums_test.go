@@ -8,8 +8,8 @@ import (
 
 func TestSharedBatchesEndWithTheModelOfOneMachine(t *testing.T) {
 	if *tracedJob > 0 {
-		t.Log(drawFrozenSums(*tracedJob))
-		o, err := jobTrial(drawFrozenSums)(t.Context(), *tracedJob, logEvents(t))
+		t.Log(drawAllSums(*tracedJob))
+		o, err := jobTrial(drawAllSums)(t.Context(), *tracedJob, logEvents(t))
 		t.Fatal(o.Findings, err)
 	}
 	err := Sums(t.Context(), 1, testkit.Scale[uint64](20, 300), func(o Outcome) {

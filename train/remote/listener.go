@@ -257,6 +257,7 @@ func (l *Listener) welcome(t *Trainer) error {
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	welcome.Sharing = l.config.Sharing
 	welcome.Sums = l.config.Sums != nil
+	welcome.Audits = welcome.Sums
 	welcome.SkipsTurns = l.config.SkipsTurns
 	welcome.Reader = t.hello.Reader
 	if t.slot != nil {

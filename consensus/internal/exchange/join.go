@@ -128,16 +128,19 @@ func (m *Machine) continueJoin() {
 
 // mayFound reports whether a peer without a route starts from its own parameters. Scripts initialise their models
 // independently, so of the peers that start together only the first member does. The others wait half as long again,
-// and a little more for each further member before them, in case the first has failed.
+// and a little more for each further member before them, in case the first has failed. Config.Founding overrides that
+// order.
 func (m *Machine) mayFound() bool {
 	waited := m.now.Sub(m.join.routed)
 	rank := 0
 	for _, name := range m.membership.Members {
-		if name < m.config.Self {
+		if name < m.config.Self && m.config.Founding != protocol.Founds {
 			rank++
 		}
 	}
 	switch {
+	case m.config.Founding == protocol.AwaitsFounder && !m.join.again:
+		return false
 	case m.join.again || m.adjacent == 0 && m.join.done == 0:
 		return true
 	case rank > 0:

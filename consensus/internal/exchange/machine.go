@@ -36,6 +36,7 @@ type Config struct {
 	Seed       uint64
 	Samples    protocol.Samples
 	Join       bool
+	Founding   protocol.Founding
 	SaveEvery  protocol.Duration
 	Split      func(n int, run func(lo, hi int)) // for the store of a Vector
 

@@ -4,10 +4,10 @@ package summing
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -30,6 +30,8 @@ func (m *Machine) commonLayout() (layout protocol.Layout, obstacle string) {
 			return layout, OtherData
 		case l.Offer.Total != own.Total:
 			return layout, fmt.Sprintf("the loop ends at step %d at one peer, and at %d at another", own.Total, l.Offer.Total)
+		case own.Scales && l.Offer.Audits == "":
+			return layout, "another peer sums its gradients with their loss scale; upgrade starling there"
 		case l.Offer.Shape != own.Shape || l.Offer.Parts() != own.Parts():
 			return layout, "the peers' scripts train different tensors, or read their batches in different ways"
 		}
@@ -37,35 +39,30 @@ func (m *Machine) commonLayout() (layout protocol.Layout, obstacle string) {
 	return layout, ""
 }
 
-// dataTolerance is the relative difference of two values of Probe.Data that another decoder or processor explains.
-const dataTolerance = 1e-3
-
 func (m *Machine) compareData(l *link) {
 	own, theirs := m.self.Probe, l.Probe
 	if own == nil || theirs == nil || own.Pass != theirs.Pass {
 		return
 	}
-	l.otherData = false
-	for i := range min(len(own.Data), len(theirs.Data)) {
-		a, b := float64(own.Data[i]), float64(theirs.Data[i])
-		if a != 0 && b != 0 && math.Abs(a-b) > dataTolerance*max(math.Abs(a), math.Abs(b)) {
-			l.otherData = true
-		}
-	}
+	l.otherData = !audit.SameData(own.Data, theirs.Data)
 }
 
 // checkDrift makes the peer copy the state of the others if the same sums have led it to other parameters. The first
-// peer that has probed this step is the reference.
+// peer that has probed this step is the reference, unless it is excluded.
 func (m *Machine) checkDrift() {
 	s := m.self
 	if s.Phase < Waiting || s.At.Chain == 0 || s.Probed != s.At.Chain || m.copy.state != nil {
 		return
 	}
-	first := m.find(func(l *link) bool { return l.Probed == s.Probed && l.Probe != nil && l.Phase != Absent })
-	if first == s || !s.Probe.differs(first.Probe) {
+	first := m.find(func(l *link) bool {
+		return l.Probed == s.Probed && l.Probe != nil && l.Phase != Absent && !l.Standing.IsExcluded()
+	})
+	if first == nil || first == s || !s.Probe.differs(first.Probe) {
 		return
 	}
-	m.countDrift(s.At.Step)
+	if !s.Standing.IsExcluded() {
+		m.countDrift(s.At.Step)
+	}
 	m.disownState()
 }
 

@@ -87,6 +87,12 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	if isTimed {
 		a.expected = c.Compute()
 	}
+	workers := filter(takers, func(l *link) bool { return c.Portions[slices.Index(takers, l)].Count > 0 })
+	a.audit = m.scopeFor(workers, takers)
+	if a.audit != NoAudit && m.self.Offer.Audits == TrainsWhole {
+		m.assignWhole(workers)
+		return
+	}
 	next := 0
 	for i, l := range takers {
 		count := c.Portions[i].Count
@@ -106,11 +112,25 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 	}
 }
 
+// assignWhole gives the whole batch to each worker. The first result counts.
+func (m *Machine) assignWhole(workers []*link) {
+	a := m.round.agenda
+	a.order = nil
+	for _, l := range workers {
+		m.assign(l, Range{Count: m.self.Offer.Parts()})
+		a.expected = max(a.expected, l.Cost.Work)
+	}
+}
+
 // repair gives a further range to some peers, so that the last one finishes as early as possible.
 func (m *Machine) repair(r Range, takers []*link, pending []Task) {
 	unit, parts := m.round.agenda.unit, float64(m.self.Offer.Parts())
 	if r.Count%unit != 0 { // an earlier leader had another
 		unit = r.Count
+	}
+	known := filter(takers, func(l *link) bool { return !l.Standing.IsNew() && !l.Standing.IsDoubted() })
+	if m.round.agenda.audit == NoAudit && len(known) > 0 {
+		takers = known
 	}
 	trainers, _ := m.trainersOf(takers)
 	costs := make([]protocol.Cost, len(takers))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
@@ -65,7 +66,12 @@ type Begin struct {
 	Copies protocol.Duration `json:"copies"`
 	// Own is the time that its last step has taken besides its tasks, without all that sharing adds. It may be 0.
 	Own protocol.Duration `json:"own"`
+	// Record is that of the trainer's state. If it is nil, the machine continues its own.
+	Record *audit.Record `json:"record"`
 }
+
+// Sample delivers the result of an audit before Submit. There is no answer.
+type Sample struct{ audit.Sample }
 
 // Part delivers the next bytes of a task's vector before Submit. There is no answer.
 type Part struct {
@@ -80,6 +86,7 @@ type Submit struct {
 	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
 	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
 	Whole   bool              `json:"whole"`   // its Work is that of all rows, whose gradient it has scaled
+	Batch   []float32         `json:"batch"`   // see audit.Sample.Data
 }
 
 // Give delivers the state after a step whose instruction has asked for it. There is no answer. A driver may deliver a
@@ -149,6 +156,16 @@ const (
 	Load     Action = "load"     // replace the state by State, and continue at Head
 	Alone    Action = "alone"    // train the script's batch, by itself
 	Whole    Action = "whole"    // train a batch in this peer's own order or, after a Submit, use that gradient
+	Stop     Action = "stop"     // end with an error, because of the audits
+)
+
+// Overflow tells a trainer what its loss scale, or that of another, has done to a step.
+type Overflow string
+
+// Values of Overflow. There is none if all that matters is in the sum.
+const (
+	OwnOverflow    Overflow = "own"    // other peers have trained its task, so it must lower its scale by itself
+	OthersOverflow Overflow = "others" // the sum is not finite, so it must skip the step like the peers that have a scale
 )
 
 // Instruction answers the trainer.
@@ -161,6 +178,11 @@ type Instruction struct {
 	Closing bool   `json:"closing,omitempty"`  // it must keep whole the batches that it reads for later steps
 	Steps   uint64 `json:"steps,omitempty"`    // Alone: it may train that many before it begins again
 	OwnData bool   `json:"own_data,omitempty"` // Whole: the same index may mean another sample at other peers
+
+	Audit    Scope         `json:"audit,omitempty"`    // Train: deliver a Sample, as Offer.Audits says
+	Record   *audit.Record `json:"record,omitempty"`   // Apply: that of the state after the step
+	Overflow Overflow      `json:"overflow,omitempty"` // Apply
+	Why      string        `json:"why,omitempty"`      // Stop
 
 	Offset int64 `json:"offset,omitempty"` // Load: the bytes before State, which the driver has got from TakePieces
 
@@ -181,6 +203,7 @@ func (Unlinked) event() {}
 func (Received) event() {}
 func (Sent) event()     {}
 func (Begin) event()    {}
+func (Sample) event()   {}
 func (Part) event()     {}
 func (Submit) event()   {}
 func (Give) event()     {}

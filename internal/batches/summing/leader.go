@@ -38,7 +38,8 @@ func (m *Machine) resign() {
 
 // lead updates the plan, and reports whether it has appended its sum.
 func (m *Machine) lead() bool {
-	if plan := m.plan(m.members()); !plan.equal(m.self.Plan) {
+	members := m.members()
+	if plan := m.plan(members); !plan.equal(m.self.Plan) {
 		m.self.Plan = plan
 	}
 	plan := *m.self.Plan
@@ -47,10 +48,11 @@ func (m *Machine) lead() bool {
 	if sum == nil || !m.round.agenda.finished {
 		return false
 	}
-	m.judge(&plan)
+	review := m.review(&plan, members)
+	m.judge(&plan, review)
 	plan.Order = nil
 	plan.Tasks = nil
-	m.append(record{Entry: &Entry{Parent: m.self.Head, Plan: plan, Checksum: checksum}, sum: sum})
+	m.append(record{Entry: &Entry{Parent: m.self.Head, Plan: plan, Checksum: checksum, Review: review}, sum: sum})
 	return true
 }
 

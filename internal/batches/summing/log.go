@@ -71,6 +71,7 @@ func (m *Machine) restartLog(h Head) {
 func (m *Machine) append(r record) {
 	m.log.records = append(m.log.records, r)
 	m.self.Last = r.Entry
+	m.budget.charge(m.now, r.Entry)
 	m.moveHead(r.head())
 	m.renewPromises(&r.Plan)
 }

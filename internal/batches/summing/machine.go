@@ -10,6 +10,9 @@
 // correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go, give.go). So does
 // a joining peer. The others wait for a peer that copies a large state (hold.go).
 //
+// The trainers now and then repeat one piece of work, and one that computes something else stops counting (audits.go,
+// standing.go).
+//
 // If sharing saves no time, the peers use the gain instead (verdict.go), or each trains by itself (solo.go).
 //
 // Peers send their whole Status whenever it changes, and decide by the latest ones alone. A new leader needs nothing
@@ -53,6 +56,7 @@ type Machine struct {
 	copy       copying
 	deliveries []*delivery
 	verdict    verdict
+	budget     budget
 	adder      gradient.Adder
 	division   protocol.Division // of the last step
 
@@ -110,6 +114,8 @@ func (m *Machine) dispatch(ev Event) {
 		m.handleSent(e.To)
 	case Begin:
 		m.handleBegin(e)
+	case Sample:
+		m.handleSample(e)
 	case Part:
 		m.handlePart(e)
 	case Submit:
@@ -158,12 +164,13 @@ func (m *Machine) advance() {
 		return
 	}
 	m.checkDrift()
+	m.checkFounders()
 	m.yieldFork()
 	m.sendFillers()
 	for {
 		m.wake = protocol.Never
 		m.updateDeliveries()
-		progressed := m.self.follows() && m.extendLog()
+		progressed := m.self.follows() && m.trainer.checks.refusal == "" && m.extendLog()
 		if answered := m.answerTrainer(); !progressed && !answered {
 			break
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
@@ -71,6 +72,11 @@ type Offer struct {
 	Keeps      bool  `json:"keeps,omitempty"`       // it may train a batch again at any time
 
 	MinBits gradient.Bits `json:"min_bits,omitempty"` // the narrowest code that its optimizers bear; 0: gradient.Levels
+
+	Audits   Auditing `json:"audits,omitempty"`
+	Process  uint64   `json:"process,omitempty"`  // a random number that changes when the script starts again
+	Scales   bool     `json:"scales,omitempty"`   // it has a loss scale, which it divides out of its gradients
+	Declares bool     `json:"declares,omitempty"` // no trial has confirmed Splits
 }
 
 // Parts returns the length of the Range that is the whole batch: its rows if they are known, or else its micro-batches.
@@ -82,7 +88,8 @@ func (o Offer) layout() protocol.Layout {
 
 func (o Offer) valid() bool {
 	hasVector := o.Valid() && int64(o.Size) <= MaxSize && (o.MinBits == 0 || o.MinBits.Valid())
-	return hasVector && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
+	hasAudits := slices.Contains([]Auditing{"", RepeatsPiece, TrainsWhole, KeepsWhole}, o.Audits)
+	return hasVector && hasAudits && o.layout().Valid() && o.MicroBatches > 0 && o.Rows%o.MicroBatches == 0
 }
 
 // Valid reports whether all numbers are within their limits.
@@ -133,13 +140,14 @@ type Plan struct {
 	Bits     gradient.Bits // of the sum, and of the gradients that have yet to begin
 	Solo     Solo          `json:",omitzero"`  // only in an Entry
 	Closing  bool          `json:",omitempty"` // a Solo is about to follow; see Instruction.Closing
+	Audit    Scope         `json:",omitempty"`
 }
 
 func (p *Plan) equal(other *Plan) bool {
 	return other != nil && p.Unit == other.Unit && slices.Equal(p.Tasks, other.Tasks) &&
 		slices.Equal(p.Terms, other.Terms) && slices.Equal(p.Members, other.Members) && p.Bits == other.Bits &&
 		slices.Equal(p.Order, other.Order) && slices.Equal(p.Editions, other.Editions) &&
-		slices.Equal(p.Exempt, other.Exempt) && slices.Equal(p.Helpers, other.Helpers)
+		slices.Equal(p.Exempt, other.Exempt) && slices.Equal(p.Helpers, other.Helpers) && p.Audit == other.Audit
 }
 
 func (p *Plan) within(parts int) bool {
@@ -152,7 +160,8 @@ func (p *Plan) within(parts int) bool {
 	return p.Unit > 0 && p.Unit <= parts && len(p.Members) <= MaxPeers && max(len(p.Tasks), len(p.Terms)) <= maxTasks &&
 		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside) && isOrder &&
 		len(p.Order) <= stepcost.MaxSizedRows && len(p.Editions) == len(p.Members) &&
-		len(p.Exempt)+len(p.Helpers) <= MaxPeers && p.Bits.Valid() && p.Solo.valid()
+		len(p.Exempt)+len(p.Helpers) <= MaxPeers && p.Bits.Valid() && p.Solo.valid() && p.Audit >= NoAudit &&
+		p.Audit <= AuditAll
 }
 
 // Entry describes a sum in the log.
@@ -160,9 +169,12 @@ type Entry struct {
 	Parent   Head
 	Plan     Plan // without Order and Tasks
 	Checksum uint32
+	Review   Review `json:",omitzero"`
 }
 
-func (e *Entry) valid() bool { return e == nil || e.Parent.valid() && e.Plan.within(protocol.MaxRows) }
+func (e *Entry) valid() bool {
+	return e == nil || e.Parent.valid() && e.Plan.within(protocol.MaxRows) && e.Review.valid()
+}
 
 // Phase is what a trainer is doing.
 type Phase int
@@ -181,6 +193,8 @@ type Result struct {
 	Work   protocol.Duration // see Submit
 	Took   protocol.Duration // from the instruction on
 	Faulty bool              `json:",omitempty"`
+	// Outlier says that it is far longer than the trainer's usual ones.
+	Outlier bool `json:",omitempty"`
 }
 
 // Speed is what a trainer has measured. It is zero before its first task.
@@ -208,8 +222,8 @@ type Contact struct {
 	Waking bool              `json:",omitempty"` // some peer has yet to answer its Ping since the last of those
 }
 
-// version is the Status.Version of this package. Release 0.5.0 has 0. It knows neither Solo, Chunk.Used nor
-// Status.Hold, and neither checks nor continues a Copy.
+// version is the Status.Version of this package. Release 0.5.0 has 0. It knows neither Solo, Chunk.Used,
+// Status.Hold nor audits, and neither checks nor continues a Copy.
 const version = 1
 
 // Status is all that the other peers know of a peer. What it points to never changes, so that it can be compared.
@@ -247,6 +261,11 @@ type Status struct {
 	Order   uint64          `json:",omitempty"` // a hash of the Plan.Order to which Doing and Results refer
 	// Edition changes when it withdraws a gradient of which it may have sent chunks.
 	Edition uint64 `json:",omitempty"`
+
+	Standing  audit.Standing    `json:",omitzero"`
+	Sample    *audit.Sample     `json:",omitempty"` // of a step whose sum it has not applied
+	Sampled   uint64            `json:",omitempty"` // At.Chain in that step
+	AuditTook protocol.Duration `json:",omitempty"` // from the instruction to that sample
 }
 
 func (s Status) valid() bool {
@@ -259,7 +278,8 @@ func (s Status) valid() bool {
 		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid()) && inTime(s.Contact.Within)
 	hasTimes := inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && inTime(s.Coding) && inTime(s.Own)
 	hasTexts := isText(s.Obstacle) && isText(s.WantsSolo)
-	return hasOffer && hasCosts && hasTimes && hasTexts && s.Phase >= Absent && s.Phase <= Working &&
+	hasAudits := s.Standing.Valid() && s.Sample.Valid() && inTime(s.AuditTook)
+	return hasOffer && hasCosts && hasTimes && hasTexts && hasAudits && s.Phase >= Absent && s.Phase <= Working &&
 		len(items(s.Links)) <= MaxPeers && s.Head.valid() && s.Last.valid() && s.Plan.within(parts) && s.Probe.valid() &&
 		(s.Phase != Working || s.Doing.within(parts)) && s.Want.Has.Bytes >= 0 &&
 		len(items(s.Results)) <= maxTasks && !slices.ContainsFunc(items(s.Results), malformed)

@@ -82,6 +82,8 @@ type testPeer struct {
 	pieces     []byte            // of a state, before Load
 	restartsAt uint64            // after that step, once; 0: never
 
+	auditing
+
 	call     protocol.Duration // the fixed time of a forward pass
 	copying  protocol.Duration // that each task takes besides its work
 	retracts bool              // it first sends a wrong gradient
@@ -344,9 +346,13 @@ func (n *network) begin(p *testPeer, origin uint64) {
 func (n *network) obey(p *testPeer, i Instruction) {
 	switch p.actions[i.Action]++; i.Action {
 	case Train:
-		n.train(p, i)
+		n.audit(p, i, func() { n.train(p, i) })
+		return
+	case Stop:
+		p.stopped = i.Why
 		return
 	case Apply:
+		p.record = *i.Record
 		sum := make([]float32, p.offer.Size)
 		copy(floats.Bytes(sum), p.recode(slices.Concat(i.Sum...), i.Bits, gradient.Exact))
 		p.bits = append(p.bits, i.Bits)
@@ -438,9 +444,11 @@ func (n *network) train(p *testPeer, i Instruction) {
 		values[part] = value
 		values[p.offer.Coded+part] = value
 	}
+	p.miscalculate(values)
 	data := p.recode(floats.Bytes(values), gradient.Exact, i.Bits)
 	early := n.early(len(data))
 	submit := Submit{Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
+	submit.Batch = p.batch
 	if p.retracts {
 		n.step(p, Part{Data: make([]byte, len(data)-1)})
 	}

@@ -11,19 +11,22 @@ import (
 // agenda is the leader's record of a round. It never withdraws a late task: backups train the same parts, and the first
 // results that cover the batch exactly once become the terms.
 type agenda struct {
-	opened   protocol.Time
-	unit     int // these five are as in a Plan
-	order    []int
-	bits     gradient.Bits
-	exempt   []ID
-	helpers  []ID
-	tasks    []assignment
-	terms    []Task
-	closing  bool              // see Plan
-	wasHeld  bool              // see isHeld
-	begun    bool              // a trainer has begun the step
-	expected protocol.Duration // of the longest task in the first division
-	finished bool              // the trainers have submitted all terms
+	opened     protocol.Time
+	unit       int // these five are as in a Plan
+	order      []int
+	bits       gradient.Bits
+	exempt     []ID
+	helpers    []ID
+	tasks      []assignment
+	terms      []Task
+	closing    bool // see Plan
+	wasHeld    bool // see isHeld
+	audit      Scope
+	hasRetried bool // it has left out an outlier
+	begun      bool // a trainer has begun the step
+	begunAt    protocol.Time
+	expected   protocol.Duration // of the longest task in the first division
+	finished   bool              // the trainers have submitted all terms, and the samples that the leader awaits
 }
 
 type assignment struct {
@@ -72,13 +75,15 @@ func (m *Machine) plan(members []*link) *Plan {
 	default:
 		s = m.fillGaps(s, members)
 	}
-	a.finished = containsAll(s.finished, a.terms)
+	awaited := m.awaited(members)
+	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0
 	p := &Plan{
 		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
-		Closing: a.closing,
+		Closing: a.closing, Audit: a.audit,
 	}
 	for _, t := range a.tasks {
-		if slices.Contains(a.terms, t.Task) || slices.Contains(s.pending, t.Task) || slices.Contains(s.late, t.Task) {
+		isOpen := slices.Contains(s.pending, t.Task) || slices.Contains(s.late, t.Task)
+		if isOpen || slices.Contains(a.terms, t.Task) || slices.Contains(awaited, m.peer(t.Peer)) {
 			p.Tasks = append(p.Tasks, t.Task)
 		}
 	}
@@ -130,6 +135,7 @@ func (m *Machine) isSpent(l *link) bool {
 // sound returns the members whose results count. A peer with a value that is not finite may be broken, so the others
 // try its task. If that is left to none, one machine would have such a value too.
 func (m *Machine) sound(members []*link) []*link {
+	members = m.trusted(members)
 	sound := filter(members, func(l *link) bool {
 		return !slices.ContainsFunc(m.resultsOf(l), func(r Result) bool { return r.Faulty })
 	})
@@ -139,14 +145,19 @@ func (m *Machine) sound(members []*link) []*link {
 	catchesUp := func(l *link) bool { return l.follows() && m.log.after(l.Head).Entry != nil }
 	isOnlyOne := len(sound) == len(members)-1
 	canTry := slices.ContainsFunc(sound, m.hasBegun) || isOnlyOne && (len(sound) > 0 || m.find(catchesUp) != nil)
+	if !canTry || m.hasOutlastedRetry() {
+		return members
+	}
+	return sound
+}
+
+// hasOutlastedRetry reports whether the peers that should train a task again have had their time. Their scripts may hang.
+func (m *Machine) hasOutlastedRetry() bool {
 	var slowest protocol.Duration
 	for _, l := range m.group {
 		slowest = max(slowest, l.wholeStep())
 	}
-	if !canTry || m.passed(m.round.opened.Add(retrySteps*(slowest+patience))) { // their scripts may hang
-		return members
-	}
-	return sound
+	return m.passed(m.round.opened.Add(retrySteps * (slowest + patience)))
 }
 
 func (m *Machine) survey(members []*link) (s survey) {
@@ -156,7 +167,7 @@ func (m *Machine) survey(members []*link) (s survey) {
 	for _, l := range s.sound {
 		for _, r := range m.resultsOf(l) {
 			s.finished = append(s.finished, Task{Peer: l.id, Range: r.Range})
-			longest = max(longest, r.Took, 1)
+			longest = max(longest, r.Took+m.auditTimeOf(l), 1)
 		}
 	}
 	s.limit = lateFactor*longest + minDelay
@@ -183,6 +194,9 @@ func (m *Machine) startClocks(members []*link) {
 			t.since = m.now
 		}
 		t.heard = t.heard || hears
+	}
+	if !a.begun {
+		a.begunAt = m.now
 	}
 	a.begun = a.begun || slices.ContainsFunc(members, m.hasBegun)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/train"
@@ -22,6 +23,8 @@ type Replica struct {
 	block   protocol.Train
 	offer   Offer
 	params  []float32 // after the last shared step, or nil
+
+	rounding, longest float64 // see audit.Sample
 }
 
 // Sizes of a Probe of parameters in float32.
@@ -41,7 +44,7 @@ func (r *Replica) Begin(t train.Trainer, block protocol.Train) (Begin, bool) {
 	r.block = block
 	r.offer = Offer{
 		Shape: gradient.Shape{Size: len(block.Params) + 1}, MicroBatches: layout.MicroBatches, Rows: layout.Rows,
-		Splits: layout.Splits, Repeats: true,
+		Splits: layout.Splits, Repeats: true, Audits: RepeatsPiece,
 	}
 	b := r.request()
 	if slices.Equal(r.params, block.Params) {
@@ -87,6 +90,44 @@ func (r *Replica) Describe() Begin {
 
 // Fraction returns the share of the batch in a task.
 func (r *Replica) Fraction(task Range) float64 { return float64(task.Count) / float64(r.offer.Parts()) }
+
+// AuditFraction returns the share of the batch that Audit trains.
+func (r *Replica) AuditFraction(scope Scope) float64 {
+	passes := 1
+	if r.measures(scope) {
+		passes++
+	}
+	return r.Fraction(Range{Count: passes * smallestTask(r.offer)})
+}
+
+func (r *Replica) measures(scope Scope) bool { return scope == AuditAll || r.rounding == 0 }
+
+// Audit precedes Train if the instruction asks for it. Go rounds alike on all machines, so a second pass differs only
+// if the trainer draws random numbers of its own.
+func (r *Replica) Audit(scope Scope) Sample {
+	r.follow()
+	values := make([]float32, len(r.block.Params))
+	pass := func() (sketch []float32, loss float32) {
+		clear(values)
+		r.trainer.Take(0, smallestTask(r.offer), r.offer.Parts())
+		loss = r.trainer.Gradient(r.block.Params, values)
+		return audit.SketchOf(values), loss
+	}
+	sketch, loss := pass()
+	length := audit.Length(sketch)
+	if sketch == nil || !vec.Finite([]float32{loss}) {
+		return Sample{}
+	}
+	if r.measures(scope) && length > 0 {
+		if again, _ := pass(); again != nil {
+			r.rounding = max(audit.Distance(sketch, again)/length, audit.SinglePrecision)
+		}
+	}
+	r.longest = max(r.longest, length)
+	return Sample{audit.Sample{
+		Sketch: sketch, Loss: float64(loss), Longest: r.longest, Precision: audit.SinglePrecision, Rounding: r.rounding,
+	}}
+}
 
 // Train answers the instruction Train. The driver adds the time.
 func (r *Replica) Train(task Range) Submit {

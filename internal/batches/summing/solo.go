@@ -48,9 +48,10 @@ func (m *Machine) canTrainAlone() bool {
 	return m.find(func(l *link) bool { return l.Phase != Absent && l.Version == 0 }) == nil
 }
 
-// mustShare reports whether the peers share however long that takes.
+// mustShare reports whether the peers share however long that takes. An excluded trainer must take no step by itself.
 func (m *Machine) mustShare() bool {
-	return m.config.Forced || m.find(func(l *link) bool { return l.Phase != Absent && l.Offer.Keeps }) != nil
+	needsSums := func(l *link) bool { return l.Phase != Absent && (l.Offer.Keeps || l.Standing.IsExcluded()) }
+	return m.config.Forced || m.find(needsSums) != nil
 }
 
 func wantsSolo(l *link) bool { return l.WantsSolo != "" }

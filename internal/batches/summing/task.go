@@ -26,7 +26,7 @@ type draft struct {
 }
 
 // nextTask returns what the trainer should train now and under which plan, or the zero Range. A trainer without a task
-// in the plan takes a spare one if its loop needs that, or to show that it is fit for the next plan.
+// in the plan takes a spare one if its loop needs that, or to show that it is fit for the next plan, or to vote.
 func (m *Machine) nextTask() (Range, *Plan) {
 	s := m.self
 	isIdle := s.Results == nil
@@ -49,7 +49,11 @@ func (m *Machine) nextTask() (Range, *Plan) {
 			return t.Range, p
 		}
 	}
-	if isIdle && len(p.Tasks) > 0 && (s.Offer.Eager || s.Faulty || m.trainer.timing.isStale(m.now)) {
+	switch mustVote := m.votesWhenIdle(p); {
+	case !isIdle || len(p.Tasks) == 0:
+	case mustVote && s.Offer.Audits == TrainsWhole:
+		return Range{Count: s.Offer.Parts()}, p
+	case mustVote || s.Offer.Eager || s.Faulty || m.trainer.timing.isStale(m.now):
 		return Range{Count: p.Unit}, p
 	}
 	return Range{}, nil
@@ -91,6 +95,7 @@ func (m *Machine) beginTask(task Range, p *Plan) {
 	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.minBits()), Shape: s.Offer.Shape}
 	i.Closing = p.Closing
 	i.Spare = !slices.Contains(p.Tasks, Task{Peer: s.id, Range: task})
+	i.Audit = m.auditFor(p, i.Spare)
 	batch, grain := m.batchOf(s), s.Offer.Parts()/s.Offer.MicroBatches
 	d := &draft{bits: i.Bits, load: s.trainer().RangeLoad(batch, task.First, task.Count)}
 	if len(p.Order) > 0 {
@@ -172,6 +177,8 @@ func (m *Machine) handleSubmit(e Submit) {
 	d.extend(e.Data, m.chunks())
 	r := Result{Range: s.Doing, Work: min(max(e.Work, 0), maxTime), Faulty: e.Faulty}
 	r.Took = min(max(m.now.Sub(t.timing.instructed), r.Work), maxTime)
+	r.Outlier = !e.Faulty && m.isOutlier(d, s.Doing)
+	m.noteData(e.Batch)
 	if e.Whole {
 		d.load = s.trainer().RangeLoad(m.batchOf(s), 0, s.Offer.Parts())
 		d.isWhole = true

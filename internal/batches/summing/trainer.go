@@ -7,7 +7,7 @@ import (
 
 // trainer is what a peer knows about its trainer besides the fields of its Status. Their conversation about a step is
 //
-//	Begin [Describe Begin] {Train {Part} Submit} (Apply [Give] | Load | Alone | Whole)
+//	Begin [Describe Begin] {Train {Sample | Part} Submit} (Apply [Give] | Load | Alone | Whole | Stop)
 type trainer struct {
 	asks      bool   // it waits for an instruction
 	next      Head   // of the first sum that it has yet to apply; Status.At unless a copy waits for it
@@ -21,6 +21,7 @@ type trainer struct {
 	sums      Sums
 	timing    timing
 	solo      solo
+	checks    checks
 
 	lacksState bool // it has begun after the first step without the run's state, and the head has not moved since
 }
@@ -32,6 +33,7 @@ func (m *Machine) handleBegin(b Begin) {
 		return
 	}
 	m.judgeGain(b)
+	m.meetTrainer(b)
 	continues := s.Phase == Between && s.At.Chain != 0 && b.Probe != nil && b.Origin == 0 && b.Step == s.At.Step &&
 		b.Offer.Shape == s.Offer.Shape
 	if b.Offer.Shape != s.Offer.Shape {
@@ -102,6 +104,7 @@ func (m *Machine) endStep(at Head) {
 	s.Spent = false
 	s.Order = 0
 	m.trainer.order = nil
+	m.trainer.checks.isAudited = false
 	m.trainer.gradients = map[Range]*draft{}
 }
 
@@ -159,6 +162,11 @@ func (m *Machine) answerTrainer() bool {
 	if !t.asks {
 		return false
 	}
+	if why := m.whyStop(); why != "" {
+		m.instruct(Instruction{Action: Stop, Why: why})
+		m.detach()
+		return true
+	}
 	task, plan := m.nextTask()
 	awaitsLink := s.Hold != 0 || m.awaitsPiece() // a step outside the log would make the state useless
 	switch next := m.log.after(t.next); {
@@ -189,6 +197,8 @@ func (m *Machine) answerTrainer() bool {
 }
 
 func (m *Machine) apply(r record) {
+	overflow := m.overflowOf(r)
+	m.judgeTrainer(r.Entry)
 	m.trainer.next = r.head()
 	m.endStep(r.head())
 	m.checkFull()
@@ -204,7 +214,7 @@ func (m *Machine) apply(r record) {
 	m.beginSolo(r.Plan.Solo)
 	m.instruct(Instruction{
 		Action: Apply, Head: r.head(), Give: m.prepareGive(r), Closing: r.Plan.Closing,
-		Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum,
+		Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum, Record: new(m.trainer.checks.record), Overflow: overflow,
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/internal/batches/gradient"
 )
 
@@ -58,11 +59,18 @@ type Report struct {
 	Bits     gradient.Bits     // of its sum
 	Sums     Sums
 	Usage    map[protocol.Peer]Usage // of this peer and its neighbours, if that batch was shared
+	Record   audit.Record
+	Excluded map[protocol.Peer]audit.Finding // the trainers that have failed their audits
 }
 
 // Report returns a new report.
 func (m *Machine) Report() Report {
 	r := Report{Division: m.division, Solo: m.trainer.solo.why, Loads: m.trainer.hasLoaded, Sums: m.trainer.sums}
+	r.Record = m.trainer.checks.record
+	r.Excluded = map[protocol.Peer]audit.Finding{}
+	for _, l := range filter(m.group, func(l *link) bool { return l.Standing.IsExcluded() }) {
+		r.Excluded[l.name] = l.Standing.Fault
+	}
 	if r.Division.Shared() {
 		r.Bits = m.trainer.applied
 		r.Usage = map[protocol.Peer]Usage{}

@@ -107,10 +107,11 @@ func (m *Machine) combinedSpeed() (speed float64) {
 }
 
 // judge is called by a leader that has the sum of a plan.
-func (m *Machine) judge(p *Plan) {
+func (m *Machine) judge(p *Plan, r Review) {
 	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
 	m.countAbsence(hasRival, 1)
-	isTimed := m.fastestStep() > 0 && m.self.Last != nil
+	hasRepeatedWork := p.Audit != NoAudit || r.IsDisputed || r.Cost > 0
+	isTimed := m.fastestStep() > 0 && m.self.Last != nil && !hasRepeatedWork
 	if !m.mustShare() && isTimed && (len(p.Members) > 1 || m.retriesInVain()) {
 		m.judgeSpeed(p)
 	}

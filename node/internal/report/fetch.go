@@ -77,7 +77,7 @@ func (r *Reporter) printFetch(links int) {
 	isMember := func(peer consensus.Peer) bool { return slices.Contains(r.Members.List(), peer) }
 	hasDonor := links > 0 && slices.ContainsFunc(f.donors(), isMember) // a link may be to another joining peer
 	if !hasDonor {
-		if time.Since(f.printed) >= minInterval {
+		if time.Since(f.printed) >= minInterval && (f.last.Done > 0 || !r.AwaitsFounder) {
 			f.printed = time.Now()
 			r.warn("W141", "fetching", "waiting for "+f.awaited())
 		}

@@ -106,6 +106,7 @@ func (r *Reporter) Discrepancy(d consensus.Discrepancy) {
 // Agreed says with which model the run has ended, and warns if other peers may have another. final is nil if the ending
 // was interrupted.
 func (r *Reporter) Agreed(final *protocol.Final, unconfirmed []consensus.Peer) {
+	r.checks.isUnconfirmed = len(unconfirmed) > 0
 	if len(unconfirmed) > 0 {
 		r.warn("W133", "warning", fmt.Sprintf("agreement on the final model is incomplete: %s did not confirm this peer's; "+
 			"if they ended with another, export the one that is the average of most peers", r.nameSome(unconfirmed)))

@@ -24,6 +24,8 @@ type Config struct {
 	RunKeyID   string            // fingerprint of the run key, if any
 	Options    consensus.Options // with the defaults of the recipe
 	ModelBytes int64             // of the parameter vector
+	// AwaitsFounder says that a wait for the first part of the model is normal.
+	AwaitsFounder bool
 
 	Members  *members.View
 	Contacts func() []gossip.Contact
@@ -51,6 +53,7 @@ type Reporter struct {
 
 	divisions divisions
 	usage     usage
+	checks    checks
 }
 
 // Status is the state of the peer at a tick.

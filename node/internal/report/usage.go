@@ -35,6 +35,7 @@ const recentBlocks = 8
 // Sharing is called for each block.
 func (r *Reporter) Sharing(last summing.Report) {
 	r.printDivision(last)
+	r.noteAudits(last)
 	u := &r.usage
 	u.count(last, len(r.lastMix.Used) > 0)
 	u.recent = append(u.recent[max(len(u.recent)-recentBlocks, 0):], last)
@@ -113,7 +114,7 @@ func sharesOf(u summing.Usage) observe.Sharing {
 
 // printUsage prints how close the result is to one machine's, and where the time has gone.
 func (r *Reporter) printUsage() {
-	notice.Summary.Sayf(r.Say, "method", "%s", r.usage.method())
+	notice.Summary.Sayf(r.Say, "method", "%s", r.method())
 	var lines []string
 	for _, total := range r.usage.totals {
 		lines = append(lines, fmt.Sprint(total.name, " ", sharesOf(total.Usage)))
@@ -122,24 +123,4 @@ func (r *Reporter) printUsage() {
 	for _, line := range lines[:min(len(lines), maxListed+1)] {
 		notice.Summary.Sayf(r.Say, "time", "%s", line)
 	}
-}
-
-func (u *usage) method() string {
-	switch {
-	case u.sums.All == 0 && u.averaged == 0 && u.alone > 0:
-		return "exact: one peer trained each whole batch"
-	case u.sums.All == 0:
-		return "approximate: the peers averaged their models"
-	case u.averaged > 0:
-		return fmt.Sprintf("approximate: the peers shared %s, and otherwise averaged their models",
-			counted(u.sums.All, "step"))
-	case u.sums.Rounded > 0:
-		return fmt.Sprintf("compressed: %d of %d sums of gradients had as few as %d bits; train.min_bits=32 makes all exact",
-			u.sums.Rounded, u.sums.All, u.sums.FewestBits)
-	}
-	if u.alone > 0 {
-		return fmt.Sprintf("exact: the peers summed their gradients in float32 for %s, and otherwise each trained alone",
-			counted(u.sums.All, "step"))
-	}
-	return "exact: the peers summed their gradients in float32"
 }

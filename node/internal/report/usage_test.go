@@ -40,8 +40,8 @@ func TestTheRowsShowTheLastStepsAndTheSummaryTheWorst(t *testing.T) {
 		if r.Meter.AddSharing(rows); rows[0].Sharing != nil {
 			got = rows[0].Sharing.String()
 		}
-		if !strings.HasPrefix(r.usage.method(), method) || got != row {
-			t.Errorf("got %q and %q", r.usage.method(), got)
+		if !strings.HasPrefix(r.method(), method) || got != row {
+			t.Errorf("got %q and %q", r.method(), got)
 		}
 	}
 	const row = "trained 25 % of each batch; 62 % computing, 25 % waiting, 12 % exchanging"
@@ -67,10 +67,10 @@ func TestTheMethodCoversTheStepsBeforeARestart(t *testing.T) {
 		"compressed: 4 of 9 sums":                            {Sums: 9, Rounded: 4, FewestBits: 8},
 		"approximate: the peers shared 5 steps":              {Sums: 5, Averaged: 4, FewestBits: 32},
 	} {
-		u := usage{sums: summing.Sums{All: 1, FewestBits: gradient.Exact}} // since the agent's start
-		u.adopt(history)
-		u.adopt(worker.Methods{}) // a block without a report
-		if got := u.method(); !strings.HasPrefix(got, want) {
+		r := Reporter{usage: usage{sums: summing.Sums{All: 1, FewestBits: gradient.Exact}}} // since the agent's start
+		r.usage.adopt(history)
+		r.usage.adopt(worker.Methods{}) // a block without a report
+		if got := r.method(); !strings.HasPrefix(got, want) {
 			t.Errorf("%+v: got %q, want %q", history, got, want)
 		}
 	}

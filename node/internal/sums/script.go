@@ -10,6 +10,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/starling-ml/starling/internal/batches/audit"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/frame"
 )
@@ -21,6 +22,8 @@ type request struct {
 	summing.Begin
 	summing.Part
 	summing.Submit
+
+	Sample *audit.Sample `json:"sample"`
 
 	Memory *passage `json:"memory"` // in the first begin
 	Pieces bool     `json:"pieces"` // likewise: the script reads a state while that arrives
@@ -84,16 +87,19 @@ func (s *script) read() (r request, blob uint64, err error) {
 }
 
 func (s *script) handle(r request, blob uint64) error {
-	size := s.upload.shape.Size
+	size, hasFingerprint := s.upload.shape.Size, (&audit.Sample{Data: r.Batch}).Valid()
 	switch {
 	case r.Kind == "begin" && blob == 0 && r.Valid():
 		s.resetUpload()
 		s.upload.shape = r.Offer.Shape
 		s.Tell(r.Begin)
 		return nil
+	case r.Kind == "sample" && blob == 0 && r.Sample != nil && r.Sample.Valid():
+		s.Tell(summing.Sample{Sample: *r.Sample})
+		return nil
 	case r.Kind == "part" && blob < 4*uint64(size):
 		return s.handlePart(r, int(blob))
-	case r.Kind == "submit" && size > 0 && blob <= 4*uint64(size) && (blob > 0 || r.Shared != nil):
+	case r.Kind == "submit" && size > 0 && blob <= 4*uint64(size) && (blob > 0 || r.Shared != nil) && hasFingerprint:
 		return s.handleSubmit(r, int(blob))
 	case r.Kind == "free" && blob == 0:
 		s.returnCredit()

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"errors"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -20,6 +21,11 @@ func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
 	}
 	var r Result
 	last := l.converse(w, job, &r)
+	if last.Action == summing.Stop {
+		r.Block = job.Block
+		r.Err = errors.New(last.Why)
+		return r
+	}
 	l.mu.Lock()
 	done, isShared := l.replica.Finish(last)
 	if last.Give {
@@ -58,6 +64,9 @@ func (l *Local) converse(w *Worker, job consensus.Train, r *Result) summing.Inst
 				l.sums.Tell(l.replica.Describe())
 				l.mu.Unlock()
 			case summing.Train:
+				if i.Audit != summing.NoAudit {
+					l.sums.Tell(l.runAudit(w, job.Block, i.Audit, r))
+				}
 				l.sums.Tell(l.runTask(w, job.Block, i.Task, r))
 			default:
 				return i
@@ -68,17 +77,28 @@ func (l *Local) converse(w *Worker, job consensus.Train, r *Result) summing.Inst
 	return summing.Instruction{}
 }
 
-func (l *Local) runTask(w *Worker, block uint64, task summing.Range, r *Result) summing.Submit {
+func (l *Local) runAudit(w *Worker, block uint64, scope summing.Scope, r *Result) (sample summing.Sample) {
+	l.pace(w, block, l.replica.AuditFraction(scope), r, func() { sample = l.replica.Audit(scope) })
+	return sample
+}
+
+func (l *Local) runTask(w *Worker, block uint64, task summing.Range, r *Result) (submit summing.Submit) {
+	took := l.pace(w, block, l.replica.Fraction(task), r, func() { submit = l.replica.Train(task) })
+	submit.Work = consensus.Duration(took)
+	return submit
+}
+
+// pace runs the work on a fraction of a batch for as long as the trainer's clock says, and returns its time.
+func (l *Local) pace(w *Worker, block uint64, fraction float64, r *Result, work func()) time.Duration {
 	began := time.Now()
 	l.mu.Lock()
-	submit := l.replica.Train(task)
+	work()
 	l.mu.Unlock()
 	r.Busy += time.Since(began)
 	if l.clock != nil {
-		took := time.Duration(float64(l.clock.Next()) * l.replica.Fraction(task))
+		took := time.Duration(float64(l.clock.Next()) * fraction)
 		r.Scheduled += took
 		w.sleep(began.Add(took), block)
 	}
-	submit.Work = consensus.Duration(time.Since(began))
-	return submit
+	return time.Since(began)
 }

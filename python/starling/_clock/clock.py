@@ -25,6 +25,7 @@ class Reading(NamedTuple):
     finished: bool = False  # the clock has reached the total, and the model is final
     sharing: bool = False  # the run's settings let its peers share batches
     sums: bool = False  # the agent sums their gradients
+    audits: bool = False  # it compares the results of its peers
     skips_turns: bool = False  # it needs no turn after each shared step
     diverted: bool = False  # this peer's last step was not on the script's own batch
 
@@ -180,7 +181,7 @@ class Clock:
 
     def attach(self, welcome: Mapping[str, Any]) -> None:
         """Take the run's settings from the agent's first message."""
-        keys = "clocked", "sharing", "sums", "skips_turns"
+        keys = "clocked", "sharing", "sums", "audits", "skips_turns"
         self.reading = self.reading._replace(**{key: bool(welcome.get(key)) for key in keys})
 
     def adopt(self, reading: Reading, unit: list[Any]) -> None:

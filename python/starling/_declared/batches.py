@@ -82,6 +82,8 @@ class Batches:
         if not this.trains and portion.is_divided:
             this.withheld.append(partial(drawn.read, [row for row in range(drawn.size) if row not in portion.rows]))
         batch = drawn.batch(portion.rows)
+        if steps and portion.is_common:
+            steps.note_whole(batch, self.order.fields)
         if portion.is_divided and self._first_divided is None:
             tensor = _first_tensor(batch)
             self._first_divided = (lambda: None) if tensor is None else weakref.ref(tensor)

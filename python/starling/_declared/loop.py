@@ -20,6 +20,7 @@ from .._session import verification
 from .._session.stopping import Stopped
 from .._summing import ranks
 from .._summing.replica import parameters_of
+from .._summing.scales import scaler_class
 from . import joining, refusals
 from .batches import Batches, Reader
 from .engines import Engines
@@ -31,11 +32,6 @@ log = logging.getLogger("starling")
 
 MAX_STEPS_ON_FIRST_BATCH = 32  # the critic of a GAN takes several
 FEWER_ROWS = "starling: with --loss, a batch has only this peer's rows, so the loop must accept any number of them"
-
-
-def scaler_class() -> Any:
-    """Return the class of all gradient scalers. Before version 2.3, PyTorch has only that for CUDA."""
-    return getattr(torch.amp, "GradScaler", None) or vars(torch.cuda.amp)["GradScaler"]
 
 
 class Loop:

@@ -11,6 +11,7 @@ from .._clock.overhead import overhead
 from .._hooks.fetching import Draw
 from .._session.generators import global_states, set_global_states
 from .._summing import signature
+from .._summing.fingerprint import Fields
 from .passes import Start
 
 
@@ -21,6 +22,7 @@ class Order:
         self._states: list[Any] | None = None  # None: the loaders use the global generators
         self._is_drawing = False
         self.is_repeatable = False  # a peer may leave out the samples of the others
+        self.fields = Fields()  # of the batches
         self._signature: list[float] = []
         self._batches = 0  # that the script has trained on, or read ahead
         self._latest: list[float] = []  # describes the last of them
@@ -29,7 +31,8 @@ class Order:
         """Continue from the first batch of the training."""
         self._states = start.states
         with self.drawing():
-            self._signature, self.is_repeatable = signature.of_loader(start.loader, start.indexes[: signature.SAMPLES])
+            described = signature.of_loader(start.loader, start.indexes[: signature.SAMPLES])
+        self._signature, self.is_repeatable, self.fields = described
         self._states = start.states
 
     @contextmanager

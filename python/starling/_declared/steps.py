@@ -7,9 +7,12 @@ from collections.abc import Callable
 from statistics import fmean
 from typing import Any
 
+from .._clock.overhead import overhead
 from .._devices.shards import is_sharded
 from .._loops.gain import GradientScale
 from .._session import verification
+from .._summing import fingerprint
+from .._summing.audit import Method
 from .._summing.instruction import Action
 from .._summing.sharing import Sharing
 from .._summing.step import Batch, Layout, Piece, SharedStep, Step
@@ -37,6 +40,7 @@ class Steps:
         mesh.session.clock.begin_without_total()
         self.sharing = Sharing(mesh, None, optimizers)
         self.sharing.has_loader = True
+        self.sharing.method = Method.KEEPS
         self.sharing.open(engine=engine)
         self._parameters = self.sharing.replica.parameters
         self.ids = set(map(id, self._parameters))
@@ -94,8 +98,17 @@ class Steps:
         step = self._step
         if not isinstance(step, SharedStep) or self._number < self._timed_steps or is_ahead and step.answer.closing:
             return whole(size)
+        if step.is_audited:
+            return whole(size)
         parts = range(0) if is_ahead and step.answer.spare else self._piece.parts  # a later sum would count them twice
         return portion_of(size, range(parts[0], parts[-1] + 1) if parts else range(0), self._piece.of, self._least)
+
+    def note_whole(self, batch: Any, fields: fingerprint.Fields) -> None:
+        """Take note of a batch that is not divided. In an audit, the peers compare the first."""
+        step = self._step
+        if isinstance(step, SharedStep) and step.is_audited and not step.fingerprint:
+            with overhead:
+                step.fingerprint = fingerprint.of([batch], fields)
 
     def discard_time(self) -> None:
         """Keep the time of the current step from the agent, because it does not show this peer's speed."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import torch
-from torch.utils.data import IterableDataset, RandomSampler, default_collate
+from torch.utils.data import IterableDataset, RandomSampler, Sampler, default_collate
 
 from .hook import Hook
 
@@ -18,6 +18,7 @@ SEEDS = Hook(
 INDEXES = Hook("read only this peer's samples", "each peer reads all samples of a shared batch")
 COMMON = "_common_order"  # marks a sampler whose order must not differ between peers
 ADDED = "_added_generator"  # marks a sampler that has its generator from reseed
+MAX_NESTED = 1024  # samplers in a list; a longer one has indexes
 
 
 def chain(owner: Any) -> Iterator[Any]:
@@ -30,13 +31,24 @@ def chain(owner: Any) -> Iterator[Any]:
             return
 
 
+def tree(owner: Any) -> Iterator[Any]:
+    """Yield the same with the samplers inside those, as in one that draws from several data sets in turn."""
+    found = list(chain(owner))
+    for sampler in found:  # the list grows
+        yield sampler
+        for value in vars(sampler).values():
+            is_short = isinstance(value, (list, tuple, dict)) and len(value) <= MAX_NESTED
+            items = (value.values() if isinstance(value, dict) else value) if is_short else [value]
+            found += [each for each in items if isinstance(each, Sampler) and not any(each is s for s in found)]
+
+
 def share_order(loader: Any, epoch: int) -> None:
     """Undo reseed, and prepare a loader for an epoch. The caller sets the states of its generators."""
     with SEEDS.guard():
-        for owner in loader, *chain(loader):
+        for owner in loader, *tree(loader):
             if hasattr(owner, "set_epoch"):
                 owner.set_epoch(epoch)
-        for sampler in chain(loader):
+        for sampler in tree(loader):
             fields = vars(sampler)
             fields[COMMON] = True
             if name := _seed_name(fields):
@@ -48,7 +60,7 @@ def share_order(loader: Any, epoch: int) -> None:
 def generators_of(loader: Any) -> dict[Any, int]:
     """Return the generators that the script has given to a loader and its samplers, each with its first seed."""
     seeds = {}
-    for owner in loader, *chain(loader):
+    for owner in loader, *tree(loader):
         generator, fields = getattr(owner, "generator", None), getattr(owner, "__dict__", {})
         if isinstance(generator, torch.Generator) and ADDED not in fields and not _seed_name(fields):
             seeds[generator] = fields.get("_script_seed", generator.initial_seed())
@@ -86,7 +98,7 @@ def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> boo
     """Derive the seeds of a loader's samplers from the script's, and report whether it has any that shuffle."""
     changed = False
     with SEEDS.guard():
-        for sampler in chain(loader):
+        for sampler in tree(loader):
             vars(sampler).pop(COMMON, None)
             if _reseed(vars(sampler), peer, epoch, run_seed, ranks):
                 changed = True

@@ -9,9 +9,10 @@ from typing import Any
 
 from .._hooks import backward
 from .._hooks.accelerator import Counter
+from .._summing.figures import is_figure
 from .._summing.holders import ShardHolders
 from .._summing.sharing import SEVERAL_GRADIENTS, Sharing
-from .._summing.step import Batch, Piece, Step
+from .._summing.step import Batch, Piece, SharedStep, Step
 from ..mesh import Mesh
 from . import sharing
 from .loop import Loop
@@ -30,12 +31,13 @@ class Accumulation:
         self._reader = sharing.Reader(mesh, loader, self._sharing.order)
         self.splits = False  # it also offers to divide rows
         self._passes = 0  # the backward passes since the last piece began, up to the optimizer's step
+        self._piece: Piece | None = None  # the last that has begun
         self._last_pass = 0  # the number of the one after which the gradients are summed; 0 if none is awaited
         self._totals = Totals({})  # none with rows, where a term may be a mean or a sum
         if why := sharing.obstacle(mesh, loader):
             self._sharing.decline(why)
         self._sharing.open()
-        self._undo = backward.follow(self._after_backward) if self._sharing.offers else None
+        self._undo = backward.follow(self._after_backward, self._before_backward) if self._sharing.offers else None
         self._sharing.offers = self._undo is not None
 
     def close(self) -> None:
@@ -57,7 +59,13 @@ class Accumulation:
     def _begin_work(self, step: Step, piece: Piece) -> None:
         self._loop.gradients.scale(self._sharing.replica.parameters if piece.share < 1 else [], piece.share)
         self._passes = 0
+        self._piece = piece
         step.begin_work(piece)
+
+    def _before_backward(self, loss: Any) -> None:
+        step = self._sharing.step
+        if isinstance(step, SharedStep) and step.is_audited and self._piece and is_figure(loss):
+            step.record_scaled(self._piece, loss)
 
     def _after_backward(self) -> None:
         if (step := self._sharing.step) is None:

@@ -10,10 +10,11 @@ from typing import Any
 import torch
 
 from .._checks.watch import ModuleWatch, is_private
+from .._clock.overhead import overhead
 from .._clock.units import rows_of
 from .._data.sharding import views_of
 from .._hooks import samplers
-from .._summing import ranks
+from .._summing import fingerprint, ranks, signature
 from .._summing.deferred import Deferred, resolve
 from .._summing.order import Order, Pass
 from .._summing.step import Layout, Piece, SharedStep, Step
@@ -80,6 +81,13 @@ def own_rows(item: Any, piece: Piece) -> Any:
     return item if selected is None else selected
 
 
+def _fingerprint(items: list[Any], fields: fingerprint.Fields) -> list[float]:
+    """Describe the micro-batches of a step by their indexes if they have not been read, and otherwise by their data."""
+    if items and isinstance(items[0], Deferred):
+        return [signature.UNKNOWN] * fingerprint.SLOTS + signature.of_indexes([item.indexes for item in items])
+    return fingerprint.of(items, fields)
+
+
 class Reader:
     """Reads a loader in the order that all peers have while they share batches, and otherwise in this peer's own."""
 
@@ -111,8 +119,14 @@ class Reader:
             return self._take_common(begin, step.batch.epoch, first + piece.number, 1)
         if step is not self._step:
             self._step = step
-            lazily = self._order.describe(step.batch.epoch).is_repeatable
-            self._read = self._take_common(begin, step.batch.epoch, first, step.batch.length, lazily)
+            described = self._order.describe(step.batch.epoch)
+            self._read = self._take_common(begin, step.batch.epoch, first, step.batch.length, described.is_repeatable)
+            if step.is_audited:  # it trains all of them
+                with step.loading():
+                    self._read = list(map(resolve, self._read))
+            if self._mesh.ranks == 1:  # another peer's ranks may divide the rows differently
+                with overhead:
+                    step.fingerprint = _fingerprint(self._read, described.fields)
         with step.loading():
             return [own_rows(item, piece) for item in self._read[piece.number : piece.number + 1]]
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 EXACT_BITS = 32
 MAX_COUNT = 1 << 53  # that a step message can carry
 PART = "shared steps"  # of the mesh's state
+FLAGS = ("doubted", "failed", "declared", "batch_norm")
 
 
 class Counts:
@@ -17,6 +20,22 @@ class Counts:
         self.sums = 0  # those of them whose gradient was a sum over peers
         self.rounded = 0  # the sums that were compressed
         self.fewest_bits = EXACT_BITS
+        # These are the agent's record of the audits; see audit.Record.
+        self.audits = self.unchecked = self.doubted = self.failed = self.declared = self.batch_norm = 0
+        self.first_spoiled = self.last_spoiled = 0
+
+    def record(self) -> dict[str, Any]:
+        """Return the record of the audits."""
+        spoiled = {"first": self.first_spoiled, "last": self.last_spoiled}
+        flags = {name: bool(getattr(self, name)) for name in FLAGS}
+        return {"audits": self.audits, "unchecked": self.unchecked, "spoiled": spoiled, **flags}
+
+    def take_record(self, record: dict[str, Any]) -> None:
+        """Replace the record of the audits."""
+        for name in "audits", "unchecked", *FLAGS:
+            setattr(self, name, int(record[name]))
+        self.first_spoiled = record["spoiled"]["first"]
+        self.last_spoiled = record["spoiled"]["last"]
 
     def add_sum(self, bits: int) -> None:
         """Count a sum."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from .._agent import archive
 from .._agent.stream import Stream
 from .._agent.zero import MasterPartition
+from .._checks.origin import Origin
 from .._checks.watch import ModuleWatch, is_private, watch_of
 from .._clock import kinds
 from .._clock.clock import Clock
@@ -60,6 +61,7 @@ class Session:
         self.replaced = False  # by a later mesh of this process
         self.process_trained = False  # in this run, also with an earlier mesh
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
+        self.origin = Origin(self.watch)
         self.clock = Clock(Rates(self.late))
         self.decision = Decision(mesh, self.clock)
         self.training = Training(mesh)

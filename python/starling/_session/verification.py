@@ -45,10 +45,9 @@ def uses_statistics() -> bool:
     return len(_steps) >= WITHOUT_STATISTICS
 
 
-def record(number: int, sketch: list[float] | None) -> None:
-    """Record the gradient of a step of the script. None stands for one that is not finite."""
-    if sketch is not None:
-        _gradients[number] = {"step": number, "sketch": sketch, "batch_norm": uses_statistics()}
+def record(number: int, gradient: list[float], update: list[float] | None) -> None:
+    """Record the sketches of a step of the script. The optimizer's update may be unknown."""
+    _gradients[number] = {"step": number, "sketch": gradient, "update": update, "batch_norm": uses_statistics()}
 
 
 def note(fact: str) -> None:

@@ -12,14 +12,13 @@ from .._checks.watch import local
 from .._hooks.patches import around
 from .._session import verification
 from .._session.generators import Generators
+from . import sketch
 from .channel import Channel
 from .codes import EXACT
 from .instruction import WHOLE, Action, Instruction
-from .traces import is_batch_norm, sample_gradient, without_dropout
+from .traces import is_batch_norm, without_dropout
 
 DROPOUTS = ("dropout", "dropout1d", "dropout2d", "dropout3d", "alpha_dropout", "feature_alpha_dropout")
-SAMPLED_VALUES = 1 << 14  # of each gradient
-SKETCH = 256  # values; the distance of two sketches is that of their gradients within about 5 %
 
 
 def switch_dropout_off(package: Any) -> None:
@@ -30,19 +29,6 @@ def switch_dropout_off(package: Any) -> None:
 
     for name in DROPOUTS if verification.is_wanted() else ():
         around(package.nn.functional, name, keep)
-
-
-def sketch(parameters: list[Any]) -> list[float] | None:
-    """Project the gradients onto a few random directions, which all runs share. Return None after an overflow."""
-    total = torch.zeros(SKETCH, dtype=torch.float64, device="cpu")
-    for number, p in enumerate(parameters):
-        if p.grad is not None:
-            values = sample_gradient(p, SAMPLED_VALUES)
-            codes = torch.randint(
-                2 * SKETCH, values.shape, generator=torch.Generator().manual_seed(number), device="cpu"
-            )
-            total.index_add_(0, codes // 2, values * (codes % 2 * 2 - 1))
-    return [float(f"{value:.5g}") for value in total.tolist()] if total.isfinite().all() else None
 
 
 class Comparison:
@@ -68,6 +54,21 @@ class Comparison:
             return
         for tensor, initial in zip(self._tensors(), self._initial):
             local(tensor).copy_(initial)
+
+    def end_step(self, number: int, gradient: Any, parameters: list[Any]) -> None:
+        """Record a step after its optimizer, with the sample of the gradient that the tensors of the parameters had.
+
+        Each value of the update is weighted by the size of its gradient, because Adam turns the rounding of a zero
+        into a full step.
+        """
+        if not verification.compares() or (projected := sketch.of(gradient)) is None:
+            return
+        initial = {t.data_ptr(): before for t, before in zip(map(local, self._tensors()), self._initial)}
+        update = None
+        if all(type(p) is torch.nn.Parameter and p.data_ptr() in initial for p in parameters):  # none is sharded
+            before = sketch.sample([initial[p.data_ptr()] for p in parameters], parameters)
+            update = sketch.of((sketch.sample(parameters, parameters) - before) * abs(gradient))
+        verification.record(number, projected, update)
 
     def _freeze(self, layer: Any, _: Any) -> None:
         if layer.training:

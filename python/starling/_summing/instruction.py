@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from enum import Enum
+from enum import Enum, IntEnum
 from typing import Any, NamedTuple
+
+from .._auto.command import refuse
 
 
 class Action(Enum):
@@ -15,6 +17,23 @@ class Action(Enum):
     LOAD = "load"  # take the state of another peer in place of the step
     ALONE = "alone"  # train all of the script's batch
     WHOLE = "whole"  # train a batch in this peer's own order or, after a task, use the gradient of that
+    STOP = "stop"  # end with an error, because of the audits
+
+
+class Scope(IntEnum):
+    """Which peers an audit covers."""
+
+    NONE = 0
+    WORKERS = 1
+    ALL = 2  # a peer is new or doubted, so each also measures its rounding
+
+
+class Overflow(Enum):
+    """What a loss scale has done to a step, as far as the sum does not show it."""
+
+    NONE = ""
+    OWN = "own"  # other peers have trained this one's task
+    OTHERS = "others"  # the sum is not finite, and this peer has no scaler that would skip the step
 
 
 class Head(NamedTuple):
@@ -59,20 +78,31 @@ class Instruction(NamedTuple):
     closing: bool = False  # the peers are about to train alone, so a batch for a later step must stay whole
     steps: int = 1  # that the script trains alone before it asks again
     state: Parcel = NO_STATE  # to load
+    audit: Scope = Scope.NONE  # before or with the task
+    record: dict[str, Any] | None = None  # of the audits, after the step
+    overflow: Overflow = Overflow.NONE
+    why: str = ""  # the script must stop
 
     @staticmethod
     def parse(body: dict[str, Any], state: Parcel = NO_STATE) -> Instruction:
         """Return the instruction in a message."""
         task, head = body.get("task", {}), body.get("head", {})
         first = task.get("first", 0)
-        plain = "bits", "calls", "trims", "give", "own_data", "spare", "closing", "steps"
+        plain = "bits", "calls", "trims", "give", "own_data", "spare", "closing", "steps", "record", "why"
         return Instruction(
             Action(body["action"]),
             task=range(first, first + task.get("count", 0)),
             head=Head(head.get("step", 0), head.get("depth", 0)),
             state=state,
+            audit=Scope(body.get("audit", 0)),
+            overflow=Overflow(body.get("overflow", "")),
             **{name: body[name] for name in plain if name in body},
         )
+
+    def obey_stop(self) -> None:
+        """End the script, if the agent says so."""
+        if self.action is Action.STOP:
+            refuse(self.why)
 
     @property
     def has_head(self) -> bool:

@@ -151,7 +151,7 @@ class Order:
         if isinstance(self._loader.dataset, torch.utils.data.IterableDataset):
             return ()
         samplers.share_order(self._loader, epoch)
-        outermost, *inner = samplers.chain(self._loader)
+        outermost, *inner = samplers.tree(self._loader)
         if not all(type(each).__module__.startswith(STATELESS) for each in (outermost, *inner)):
             outermost = copy.deepcopy(outermost, {id(each): each for each in (self._loader.dataset, *self._own)})
         return zip(outermost) if self._loader.batch_sampler is None else chain(outermost)

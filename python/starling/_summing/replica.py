@@ -10,7 +10,7 @@ from typing import Any
 import torch
 
 from .._agent.archive import map_leaves
-from .._checks.watch import sampled
+from .._checks.watch import ModuleWatch, sampled
 from .._devices.paged import settled
 from .._devices.settings import assign, is_tensor
 from .._devices.shards import gathered
@@ -18,6 +18,8 @@ from .._hooks.loading import accepts
 from ..mesh import Mesh
 from . import codes, ranks, records
 from .intake import Intake
+from .scales import scalers_of
+from .traces import is_batch_norm
 
 PROBED_TENSORS = 8
 PROBED_VALUES = 8  # of each
@@ -50,6 +52,9 @@ class Replica:
         self.parameters += [p for key, p in trained.items() if key not in own]
         self.keeps_layers = bool(trained.keys() - set(map(id, self.parameters)))
         self.counts = mesh.session.training.counts
+        watch = mesh.session.watch
+        layers = watch.module.modules() if isinstance(watch, ModuleWatch) else ()
+        self._batch_norms = list(filter(is_batch_norm, layers))
 
     def buffers(self) -> list[Any]:
         """Return the buffers that peers average."""
@@ -57,9 +62,11 @@ class Replica:
 
     def has_scaler(self) -> bool:
         """Report whether the script is known to scale its loss, so that overflows are normal."""
-        unregistered = self._mesh.session.unregistered
-        objects = [*self._mesh.session.training.followers().values(), *(unregistered.objects() if unregistered else ())]
-        return any(hasattr(each, "get_scale") for each in objects)
+        return bool(scalers_of(self._mesh.session))
+
+    def normalises_rows(self) -> bool:
+        """Report whether a layer of BatchNorm is training."""
+        return any(layer.training for layer in self._batch_norms)
 
     def has_moments(self) -> bool:
         """Report whether an optimizer has a state, which the script may have loaded from a checkpoint of its own."""

@@ -17,12 +17,14 @@ from .._session import verification
 from .._session.training import ORDER
 from ..mesh import Mesh
 from . import codes, ranks, sharded, transfer
+from .audit import PROCESS, Auditor, Method
 from .channel import Channel
 from .comparison import Comparison, Unshared
 from .holders import Holders, holders_of, is_only_fsdp
 from .instruction import Action, Instruction
 from .order import Order
 from .replica import HalfLoaded, Replica
+from .scales import LossScale, watch_scalers
 from .standing import Standing, State
 from .step import Batch, RepeatedStep, SharedStep, Step
 from .upload import Upload
@@ -58,6 +60,9 @@ class Sharing:
         self.sizes: Callable[[Batch], Any] = lambda _: None  # reads a batch early, and returns the tokens of its rows
         self.describe: Callable[[Batch], tuple[int, list[float]]] = self._describe  # a pass, and its samples
         self.holds: Callable[[], dict[str, Any]] = dict  # the fields of the offer about batches that it has divided
+        self.method = Method.WHOLE  # of its audits; it must be set before open
+        self.has_trials = False  # they confirm that the rows of its micro-batches can be divided
+        self.auditor: Auditor | None = None  # None if the agent does not audit
         self._holders: list[Any] = []  # see open
         self.averaged: Holders | None = None  # None if the loop divides its tasks among its ranks
         self._comparison: Comparison | None = None
@@ -107,6 +112,9 @@ class Sharing:
         self._session.training.add(ORDER, self.order)
         if mesh.ranks > 1:
             self.order.align_ranks()
+        if mesh.session.clock.reading.audits and module is not None:
+            self.auditor = Auditor(self.method, module, holders, mesh.session.generators)
+            watch_scalers()
         if verification.compares() and module is not None:
             self._comparison = Comparison(module, self.replica.tensors)
 
@@ -125,6 +133,8 @@ class Sharing:
         """Begin a step. With whole, every peer trains all of the script's batch, with the same random numbers."""
         with overhead:
             self._end_previous()
+            if not self._session.clock.reading.position and not self._session.steps:
+                self._session.origin.begin_run(has_stepped=self.method is Method.KEEPS)
             step = self._choose(batch, whole)
             if self.common and not step.common:
                 self._session.generators.seed(f"{self._seed(batch)} {self._mesh.peer}")
@@ -162,6 +172,8 @@ class Sharing:
             self._standing.keep_copy(self.step.answer)
         if self._upload:  # the script may have caught an error in the last step
             self._upload.release()
+        if self.auditor:
+            self.auditor.release()
         if self._comparison:
             self._comparison.begin_step()
 
@@ -194,10 +206,12 @@ class Sharing:
 
     def _offer(self, batch: Batch, copy: Instruction | None) -> Step:
         upload = self._upload_for(batch.layout.parts)
-        answer = copy or self._ask(batch, upload.channel, probes=self._standing.state is not State.OWN)
+        scale = LossScale(self._session if self.auditor else None)
+        answer = copy or self._ask(batch, upload.channel, scale, probes=self._standing.state is not State.OWN)
         if answer.action is Action.DESCRIBE:
             self._standing.follow(answer)
-            answer = self._ask(batch, upload.channel, probes=True)
+            answer = self._ask(batch, upload.channel, scale, probes=True)
+        answer.obey_stop()
         self._standing.follow(answer)
         if answer.own_data and self._session.coverage is not None:
             self._session.coverage.separate()
@@ -207,7 +221,7 @@ class Sharing:
         elif self._standing.state is State.OWN:
             return Step(batch, common=answer.action is Action.ALONE)
         step = SharedStep(batch, self._session, self.replica, upload, self.averaged)
-        step.begin(answer, self._seed(batch))
+        step.begin(answer, self._seed(batch), scale, None if verification.is_wanted() else self.auditor)
         return step
 
     def _upload_for(self, parts: int) -> Upload:
@@ -220,7 +234,7 @@ class Sharing:
             self._upload = Upload(channel, may_overlap=not is_group)
         return self._upload
 
-    def _ask(self, batch: Batch, channel: Channel, probes: bool) -> Instruction:
+    def _ask(self, batch: Batch, channel: Channel, scale: LossScale, probes: bool) -> Instruction:
         """Without a probe, the answer is no sum, and nothing waits for a device."""
         clock, vector = self._session.clock, channel.vector
         course = {"total": clock.origin + clock.length, "no_gain": not clock.allows_gain}
@@ -235,6 +249,11 @@ class Sharing:
             "moments": self.replica.has_moments(),
             "copies": overhead.take_copies(),
         }
+        if self.auditor:
+            method = Method.PIECE if verification.is_wanted() else self.method  # it must see divided batches
+            declares = batch.layout.splits and not self.has_trials
+            fields["offer"].update(audits=method.value, process=PROCESS, scales=scale.exists, declares=declares)
+            fields["record"] = self.replica.counts.record()
         if probes:
             with overhead.except_for():  # one machine reads the batch too, and runs the optimizer's kernels
                 this_pass, data = self.describe(batch)
@@ -270,6 +289,8 @@ class Sharing:
         step.has_exchanged = True
         self.replica.counts.depth += 1
         if isinstance(step, SharedStep):
+            if self._comparison and step.gradient is not None:
+                self._comparison.end_step(step.batch.number, step.gradient, self._holders[::-1])
             if any(ranks.gather(step.changes_frozen)):
                 self.decline("its micro-batches change frozen parameters; update a teacher after the optimizer's step")
             self._standing.complete(step.answer)
@@ -290,6 +311,9 @@ class Sharing:
         elif not step.loads:
             training.advance(self._position_after(step))
             training.counts.add_sum(step.answer.bits)
+            if step.answer.record:
+                training.counts.take_record(step.answer.record)
+                training.counts.batch_norm |= self.replica.normalises_rows()
 
     def _position_after(self, step: Step) -> int:
         return self._session.clock.origin + step.batch.number + 1
@@ -377,6 +401,8 @@ class Sharing:
     def close(self) -> None:
         """Take this peer out of the coming sums, until the next step begins."""
         self.after_change()
+        if self.auditor:
+            self.auditor.release()
         if self._upload:
             self._upload.release()
             self._upload.channel.close()

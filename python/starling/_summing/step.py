@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from statistics import fmean
 from typing import Any, NamedTuple
 
@@ -17,10 +18,12 @@ from .._devices.host import fetch
 from .._devices.transfers import clone_all, copy_all, wait_for
 from .._session import verification
 from .._session.session import Session
-from . import comparison, ranks
+from . import comparison, fingerprint, ranks, sketch
+from .audit import Auditor, Method
 from .holders import Holders
-from .instruction import WHOLE, Action, Instruction
+from .instruction import WHOLE, Action, Instruction, Overflow, Scope
 from .replica import Replica
+from .scales import LossScale
 from .upload import Upload
 
 ROUNDING = 1e-5  # of a sum of shares in float32
@@ -107,16 +110,6 @@ class Step:
         self.has_exchanged = False  # the state, after the optimizer's step
         self.task = pieces_of(batch, 0, batch.layout.parts)
 
-    def pieces(self, prepare: Callable[[list[Piece]], None]) -> Iterator[Piece]:
-        """Yield the pieces of all tasks, for a loop that has its micro-batches at hand. prepare gets each task."""
-        while self.task:
-            prepare(self.task)
-            for piece in self.task:
-                self.begin_work(piece)
-                yield piece
-                self.end_work()
-            self.submit(repeats=True)
-
     def begin_work(self, *pieces: Piece) -> None:
         """Prepare for the forward pass of a piece, or of several that the ranks of a group train at once."""
 
@@ -182,15 +175,25 @@ class SharedStep(Step):
         self.losses = [0.0] * batch.length  # of the micro-batches, once the sum is there
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
+        self.fingerprint: list[float] = []  # of the batch, for a comparison with the other peers
+        self.gradient: Any = None  # a sample of the batch's, in a verification
+        self._has_overflowed = False  # a task, if the agent finds it faulty
 
     @property
     def loads(self) -> bool:
         """Whether the agent has told this peer to take the state of another in place of the step."""
         return self.answer.action is Action.LOAD
 
-    def begin(self, answer: Instruction, seed: str) -> None:
+    @property
+    def is_audited(self) -> bool:
+        """Whether the agent awaits a sample."""
+        return self._auditor is not None and self._auditor.observer is not None
+
+    def begin(self, answer: Instruction, seed: str, scale: LossScale, auditor: Auditor | None) -> None:
         """Carry out the first instruction. seed is the same at all peers."""
         self._seed = seed
+        self._scale = scale
+        self._auditor = auditor
         if answer.action is not Action.TRAIN:
             self._begin_task([])
         self._follow(answer, must_train=self.batch.layout.eager)
@@ -198,9 +201,41 @@ class SharedStep(Step):
     def seed(self, piece: Piece) -> None:
         """Give the generators states that depend only on a piece, and not on the peer that trains it."""
         rank = self._session.mesh.rank if self._averaged else 0
+        place = piece.number * piece.of if self.is_audited else self._place(piece)  # all peers then have all its rows
         self._noise.end()
-        self._session.generators.seed(f"{self._seed} {self._place(piece) + rank * piece.of}")
+        self._session.generators.seed(f"{self._seed} {place + rank * piece.of}")
         self._noise.begin()
+        self._observe()
+
+    def _observe(self) -> None:
+        if self._auditor and self._auditor.observer:
+            self._auditor.observer.resume()
+
+    def audit(self, runs: Iterable[Callable[[], Any]], inputs: Any, owners: list[Any]) -> None:
+        """Give the agent the sample of the first run whose gradient is not zero, before the task.
+
+        Each run trains a piece of the inputs, and returns its loss. owners is as for Auditor.repeat.
+        """
+        auditor, measures = self._auditor, self.answer.audit is Scope.ALL
+        sample: dict[str, Any] = {}
+        assert auditor is not None and auditor.observer is not None
+
+        def seeded(run: Callable[[], Any]) -> Any:
+            self.seed(Piece(0, range(1), 1))
+            return run()
+
+        with overhead:
+            auditor.observer.inputs = fingerprint.exact(inputs)
+            for run in runs:
+                sample = auditor.repeat(partial(seeded, run), owners, 1 / self._scale.value, measures)
+                if not sample or any(sample["sketch"]):
+                    break
+            copy_all(self._replica.buffers(), self._buffers)
+            self._tell_sample(auditor, sample)
+
+    def _tell_sample(self, auditor: Auditor, sample: dict[str, Any]) -> None:
+        auditor.release()
+        self._channel.tell("sample", sample=sample)
 
     def begin_work(self, *pieces: Piece) -> None:
         with overhead:
@@ -217,6 +252,7 @@ class SharedStep(Step):
 
     def resume_work(self) -> None:
         self._noise.begin()
+        self._observe()
         self._began = overhead.script_time()
 
     def end_work(self) -> None:
@@ -230,6 +266,8 @@ class SharedStep(Step):
             self._add_work(overhead.script_time() - self._began)
             self._began = None
             self._noise.end()
+            if self._auditor and self._auditor.observer:
+                self._auditor.observer.pause()
             self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
 
     @contextmanager
@@ -241,12 +279,24 @@ class SharedStep(Step):
 
     def defer(self, factor: float) -> None:
         """Multiply the task's gradients by a factor as they leave, which saves a pass over them."""
-        self._vector.factor = factor
+        self._vector.weight = factor
 
     def record(self, piece: Piece, loss: Any) -> None:
         """Add the loss of a piece to those that the peers sum."""
         if self._parts:
             self._losses.append((self._place(piece), loss.detach()))
+
+    def record_scaled(self, piece: Piece, loss: Any) -> None:
+        """Do the same for a loss that has the loss scale."""
+        self.record(piece, loss / self._scale.value)
+
+    def restart(self) -> None:
+        """Discard the work on the task, which the loop is about to train again."""
+        with overhead:
+            self._upload.withdraw()
+            self.tally()
+            copy_all(self._replica.buffers(), self._buffers)
+            self._begin_task(self.task)
 
     def substitute(self, piece: Piece, trained: Piece, all_do: bool) -> None:
         """Note what the loop trains for a piece. Other rows fit only the portions of peers that substitute too.
@@ -281,6 +331,7 @@ class SharedStep(Step):
         return piece.number * piece.of + piece.parts[0]
 
     def _follow(self, answer: Instruction, must_train: bool = False) -> None:
+        answer.obey_stop()
         self.answer = answer
         trains = answer.action is Action.TRAIN
         self.task = []
@@ -288,6 +339,8 @@ class SharedStep(Step):
             self.has_had_task = True
             self._begin_task(_task_of(self.batch, answer))
             self._upload.begin(answer.bits)
+            if self._auditor and answer.audit:
+                self._auditor.begin(self._session.clock.origin + self.batch.number)
         if self.task:
             return
         if trains and self.batch.layout.repeats:  # a short batch lacks that range
@@ -306,7 +359,7 @@ class SharedStep(Step):
         self._share = None  # these two follow from deviate
         self._pace = 1.0  # the time that the task would have taken, as a multiple of the work
         self._work = 0
-        self._vector.begin_task()
+        self._vector.begin_task(self._scale)
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
         for p, earlier in zip(self._parameters, self._earlier):
@@ -328,22 +381,36 @@ class SharedStep(Step):
         vector.take_buffers(self._replica.buffers(), self._buffers, self._parts)
         self.changes_frozen = not all(torch.equal(*pair) for pair in self._frozen_pairs)
         sections.trained[0] = self._trained()
-        for (place, _), loss in zip(self._losses, self._loss_values()):
+        losses = self._loss_values()
+        for (place, _), loss in zip(self._losses, losses):
             sections.losses[place] = loss
+        if self._auditor and self.is_audited:
+            self._tell_sample(self._auditor, self._sample_of_task(self._auditor, sum(losses)))
         tallies = self.tally()
         if self._parts:
             sections.tallies.numpy()[: len(tallies)] = tallies
         with verification.exchanging():
             self._upload.finish()
         # Where no peer can repeat the task, an overflow must reach all scalers.
-        overflows = not self.batch.layout.repeats and self._replica.has_scaler()
+        overflows = not self.batch.layout.repeats and (self._scale.exists or self._replica.has_scaler())
         is_faulty = not self._upload.is_finite and not overflows or self._deviates or self._left > 0
         is_timed = self._parts == len(self.answer.task) and not self._left and not self._surplus
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
-        fields = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
+        fields: dict[str, Any] = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
+        if self.fingerprint and self._auditor:
+            fields["batch"] = self.fingerprint
+        self._has_overflowed = not self._deviates and not self._left
         with self._session.slowdown.waiting(), verification.exchanging():
             return self._channel.submit(repeats=repeats, **fields)
+
+    def _sample_of_task(self, auditor: Auditor, loss: float) -> dict[str, Any]:
+        """Return the sample of a task that has trained the whole batch, and otherwise an empty one."""
+        share = self._trained()
+        is_whole = self.has_all_rows and share > 0 if auditor.method is Method.KEEPS else share == 1
+        if auditor.method is Method.PIECE or not is_whole:
+            return {}
+        return auditor.describe_task(self._vector.factor / share, loss / share)
 
     def _loss_values(self) -> list[float]:
         return [float(loss) for loss in fetch([loss for _, loss in self._losses])]
@@ -366,7 +433,7 @@ class SharedStep(Step):
         else:
             self._keep_own()
         if verification.compares():
-            verification.record(self.batch.number, comparison.sketch(vector.parameters))
+            self.gradient = sketch.gradients(vector.parameters) / self._scale.value
         if all(p.grad is None for p in vector.parameters) and self._replica.has_scaler():  # it insists on a gradient
             for p in vector.parameters:
                 p.grad = torch.zeros_like(p) if p.requires_grad else None
@@ -379,16 +446,21 @@ class SharedStep(Step):
         vector.give_buffers(self._replica.buffers())
         trained, parts = float(vector.sums.trained), self.batch.length * grain
         factor = _to_whole_batch(trained)
-        vector.scale(factor)
+        if self.answer.overflow is Overflow.OWN and self._has_overflowed:
+            self._scale.lower()
+        vector.scale(factor * self._scale.value)
+        for p in vector.parameters if self.answer.overflow is Overflow.OTHERS and not self._scale.exists else ():
+            p.grad = None
         self.losses = [factor * loss for loss in vector.sums.losses[:parts].view(-1, grain).sum(1).tolist()]
         self.tallies = vector.sums.tallies.tolist()
-        missed = max(round(parts * (1 - trained)), 0)
+        missed = 0 if self.has_all_rows and trained else max(round(parts * (1 - trained)), 0)
         self._replica.counts.missed += missed
         self.lacks_parts = missed > 0
 
     def _keep_own(self) -> None:
         factor = _to_whole_batch(self._trained())
         self._vector.keep_own(factor)
+        self._vector.scale(self._scale.value)
         for (place, _), loss in zip(self._losses, self._loss_values()):
             self.losses[place // self.batch.layout.grain] += factor * loss
 

@@ -3,18 +3,25 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Any
 
 import torch
 
+from .._auto.command import refuse
+from . import sketch
+
 LIBRARIES = {"torch", "transformers", "accelerate", "peft", "starling", "builtins"}  # their helpers keep no tallies
 OF_EVERY_MODULE = set(vars(torch.nn.Module())) - {"_buffers"}
 MAX_DEPTH = 4
 MAX_ITEMS = 256  # of a container whose items are searched too
 MAX_VALUES = 1 << 24  # of all tensors that are copied
+DAMAGE = 0.5  # a distance of two gradients that no rounding explains
+GRAPH_NODES = 32
+# Whether a graph has these depends on dropout, and on the number and the layout of the rows.
+INCIDENTAL = ("Mul", "NativeDropout", "Clone", "View", "UnsafeView", "Reshape", "Alias", "Slice")
 
 
 @contextmanager
@@ -38,14 +45,15 @@ class Snapshot:
     Global variables are not a part of it, because other threads and signal handlers may change them.
     """
 
-    def __init__(self, model: Any, *owners: Any) -> None:
+    def __init__(self, model: Any, *owners: Any, holders: Iterable[Any] = ()) -> None:
+        """It also covers the gradients of the model's parameters, and of the holders."""
         layers = list(model.modules())
         self._packages = {"__main__", *map(_package, (*layers, *owners))} - LIBRARIES
         self._seen = set(map(id, (*layers, *owners)))
         self._room = MAX_VALUES
         self._layers = [(layer, _storage(layer), list(self._of_object(layer, 0))) for layer in layers]
         self._others = [undo for owner in owners for undo in self._of_object(owner, 0)]
-        self._gradients = [(p, p.grad) for p in model.parameters()]
+        self._gradients = [(p, p.grad) for p in (*model.parameters(), *holders)]
 
     def restore(self) -> None:
         """Undo all changes. A layer that has converted its weights at its first call must remember that."""
@@ -83,7 +91,11 @@ def _package(value: Any) -> str:
 
 
 def _storage(layer: Any) -> list[Any]:
-    return [(id(p), p.shape, p.dtype, p.data_ptr()) for p in layer.parameters(recurse=False)]
+    """Describe the weights of a layer. A quantised one has its scales in attributes, which it may hand to the layer."""
+    return [
+        (id(p), p.shape, p.dtype, p.data_ptr(), [id(t) for t in vars(p).values() if isinstance(t, torch.Tensor)])
+        for p in layer.parameters(recurse=False)
+    ]
 
 
 def _is_plain_tensor(value: Any) -> bool:
@@ -113,8 +125,32 @@ def is_batch_norm(layer: Any) -> bool:
     return isinstance(layer, torch.nn.modules.batchnorm._BatchNorm)
 
 
-def sample_gradient(parameter: Any, count: int) -> Any:
-    """Return about count values of a gradient, in float64 on the host. They have about its length."""
-    stride = parameter.numel() // count | 1
-    gradient = torch.zeros_like(parameter) if parameter.grad is None else parameter.grad.detach().to_dense()
-    return gradient.flatten()[::stride].cpu().double() * stride**0.5
+def check_unchanged(first: Any, later: Any, repeat: Callable[[], Any]) -> None:
+    """End the script if undoing a pass has damaged its model. The arguments are samples of one piece's gradient.
+
+    Random numbers would make a further pass differ as well. After a damage, that agrees with the later one.
+    """
+    change = sketch.distance(later, first)
+    if change > DAMAGE and sketch.is_usable(later) and sketch.distance(repeat(), later) < min(change, 1) * DAMAGE / 2:
+        refuse(
+            "the model gives other results since Starling has undone a pass through it, so a layer changes itself at "
+            "its first call: call the model once before training"
+        )
+
+
+def shape_of(loss: Any) -> frozenset[str]:
+    """Return the kinds of the last operations that have led to a loss. Another loss function usually has others."""
+    nodes, seen = [getattr(loss, "grad_fn", None)], set()
+    names: list[str] = []
+    while nodes and len(names) < GRAPH_NODES:
+        node = nodes.pop(0)
+        if node is None or node in seen:
+            continue
+        seen.add(node)
+        inputs = [each for each, _ in node.next_functions]
+        if type(node).__name__.startswith(INCIDENTAL):
+            nodes[:0] = inputs
+        else:
+            names.append(type(node).__name__)
+            nodes += inputs
+    return frozenset(names)

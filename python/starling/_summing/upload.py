@@ -67,6 +67,12 @@ class Upload:
             self._hooks.pop().remove()
         self._sender.wait()
 
+    def withdraw(self) -> None:
+        """Begin the task anew."""
+        self.release()
+        self.channel.withdraw()
+        self.begin(self._bits)
+
     def finish(self) -> None:
         """Send all but the end of the vector, which Channel.submit does."""
         with overhead.copying():
@@ -75,8 +81,7 @@ class Upload:
                 return
             if self._checksums and self._has_changed():
                 self._overlaps = False
-                self.channel.withdraw()
-                self.begin(self._bits)
+                self.withdraw()
             for bucket in self._buckets[len(self._checksums) :]:
                 self.channel.flush()
                 if self.channel.is_plain:

@@ -12,6 +12,7 @@ from .._devices.host import fetch
 from .._devices.transfers import Transfers, copy_all
 from . import codes
 from .gradients import Gradients
+from .scales import LossScale
 
 TALLIES = 64
 
@@ -36,7 +37,8 @@ class Vector:
         self.gradients = Gradients(self.parameters)
         self.is_on_host: bool = self.parameters[0].device.type == "cpu"
         self.parts = parts
-        self.factor = 1.0  # that the task's gradients get as they leave
+        self.weight = 1.0  # of the task's gradients
+        self._scale = LossScale(None)
         self.transfers = Transfers()
         self._buffer_sizes = [b.numel() for b in buffers]
         count = len(parameters)
@@ -63,9 +65,15 @@ class Vector:
         """The sections of the last sum."""
         return Sections(*self._summed_figures.split(list(self._sizes)))
 
-    def begin_task(self) -> None:
-        """Note that the parameters are about to get gradients of this peer's own."""
-        self.factor = 1.0
+    @property
+    def factor(self) -> float:
+        """What the task's gradients are multiplied by as they leave."""
+        return self.weight / self._scale.value
+
+    def begin_task(self, scale: LossScale) -> None:
+        """Note that the parameters are about to get gradients of this peer's own, with a loss scale."""
+        self.weight = 1.0
+        self._scale = scale
         self._replaced = 0
 
     def begin_figures(self) -> None:

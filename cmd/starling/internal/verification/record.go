@@ -26,7 +26,8 @@ type Record struct {
 // A Gradient is that of a whole batch at the initial weights.
 type Gradient struct {
 	Step      int       `json:"step"`
-	Sketch    []float64 `json:"sketch"`     // a projection that keeps lengths and distances
+	Sketch    []float32 `json:"sketch"`     // as in an audit
+	Update    []float32 `json:"update"`     // the same for the optimizer's step; it may be missing
 	BatchNorm bool      `json:"batch_norm"` // such layers have used the statistics of their rows
 }
 

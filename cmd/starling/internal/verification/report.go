@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"gonum.org/v1/gonum/floats"
+	"github.com/starling-ml/starling/internal/batches/audit"
 )
 
 // A Report is the result for the user.
@@ -24,6 +24,8 @@ const (
 	halfRounding    = 0.1
 	// maxApproximation allows a loss that is normalised by its tokens or boxes, as DistributedDataParallel does.
 	maxApproximation = 0.3
+	// An optimizer may enlarge the distance by updateFactor, and a small update is itself rounded to the weights.
+	updateFactor, updateRounding = 4, 0.05
 )
 
 // maxLengthRatio lies between a right declaration of the loss, which gives 1, and a wrong one on two peers.
@@ -47,18 +49,20 @@ type difference struct {
 	length   float64 // the median
 }
 
-func differenceOf(alone, shared Record, includes func(Gradient) bool) (d difference) {
+// differenceOf compares the sketches that a function selects. It skips a step for which that returns none.
+func differenceOf(alone, shared Record, sketchOf func(Gradient) []float32) (d difference) {
 	var lengths []float64
 	for _, s := range shared.Gradients {
+		sketch := sketchOf(s)
 		i := slices.IndexFunc(alone.Gradients, func(a Gradient) bool {
-			return a.Step == s.Step && a.BatchNorm == s.BatchNorm && len(a.Sketch) == len(s.Sketch)
+			return a.Step == s.Step && a.BatchNorm == s.BatchNorm && len(sketchOf(a)) == len(sketch)
 		})
-		if i < 0 || !includes(s) {
+		if i < 0 {
 			continue
 		}
-		if length := floats.Norm(alone.Gradients[i].Sketch, 2); length > 0 {
-			d.distance = max(d.distance, floats.Distance(alone.Gradients[i].Sketch, s.Sketch, 2)/length)
-			lengths = append(lengths, floats.Norm(s.Sketch, 2)/length)
+		if lone := sketchOf(alone.Gradients[i]); audit.Length(lone) > 0 {
+			d.distance = max(d.distance, audit.Distance(lone, sketch)/audit.Length(lone))
+			lengths = append(lengths, audit.Length(sketch)/audit.Length(lone))
 		}
 	}
 	if d.steps = len(lengths); d.steps > 0 {
@@ -68,7 +72,8 @@ func differenceOf(alone, shared Record, includes func(Gradient) bool) (d differe
 }
 
 func (r *Report) compareGradients(alone, shared Record, loss string) {
-	d := differenceOf(alone, shared, func(g Gradient) bool { return !alone.BatchNorm || !g.BatchNorm })
+	usesStatistics := func(g Gradient) bool { return alone.BatchNorm && g.BatchNorm }
+	d := differenceOf(alone, shared, func(g Gradient) []float32 { return onlyIf(!usesStatistics(g), g.Sketch) })
 	if d.steps == 0 {
 		r.Failure = "the gradients could not be compared, because the peers have shared no step with a finite " +
 			"gradient: see the warnings above, or try the job in float32"
@@ -95,11 +100,33 @@ func (r *Report) compareGradients(alone, shared Record, loss string) {
 	}
 	r.say("gradients", "those of %d shared steps differ from one machine's by up to %s, %s", d.steps,
 		percent(d.distance), verdict)
-	live := differenceOf(alone, shared, func(g Gradient) bool { return g.BatchNorm })
-	if alone.BatchNorm && live.steps > 0 {
+	updates := differenceOf(alone, shared, func(g Gradient) []float32 { return onlyIf(!usesStatistics(g), g.Update) })
+	if r.Failure == "" && updates.steps > 0 {
+		r.compareUpdates(updates, max(d.distance, rounding))
+	}
+	live := differenceOf(alone, shared, func(g Gradient) []float32 { return onlyIf(usesStatistics(g), g.Sketch) })
+	if live.steps > 0 {
 		r.say("batchnorm", "that is with its running statistics; with those of each peer's rows, as under "+
 			"DistributedDataParallel, they differ by up to %s", percent(live.distance))
 	}
+}
+
+func onlyIf(holds bool, sketch []float32) []float32 {
+	if !holds {
+		return nil
+	}
+	return sketch
+}
+
+// compareUpdates finds what a script does to the sum before its optimizer uses it. ofGradients is their distance.
+func (r *Report) compareUpdates(d difference, ofGradients float64) {
+	verdict := "which the gradients explain"
+	if d.distance > max(updateRounding, updateFactor*ofGradients) {
+		verdict = fmt.Sprintf("and are %.2f times as long", d.length)
+		r.Failure = "the script changes the summed gradient by something that depends on one peer's rows, as when it " +
+			"divides by the tokens that it has counted: use a fixed divisor, or --set train.batches=whole"
+	}
+	r.say("updates", "those of the optimizer differ by up to %s, %s", percent(d.distance), verdict)
 }
 
 func wrongLength(loss string, length float64) string {

@@ -7,31 +7,31 @@ import (
 )
 
 // withGradients returns a record whose first step has running statistics, and whose second has those of its rows.
-func withGradients(frozen, live []float64) Record {
+func withGradients(frozen, live []float32) Record {
 	return Record{Gradients: []Gradient{{Step: 0, Sketch: frozen}, {Step: 1, Sketch: live, BatchNorm: true}}}
 }
 
 func TestADifferenceOfTheGradientsIsExplained(t *testing.T) {
-	unit := []float64{1, 0}
+	unit := []float32{1, 0}
 	for name, c := range map[string]struct {
-		frozen, live     []float64
+		frozen, live     []float32
 		loss             string
 		batchNorm, noise bool
 		line, failure    string
 	}{
-		"equal":          {frozen: unit, live: []float64{1, 1e-6}, line: "0.0001 %, which is rounding"},
-		"sum as mean":    {frozen: []float64{0.5, 0}, live: []float64{0.5, 0}, loss: "mean", failure: "use --loss sum"},
-		"mean as sum":    {frozen: []float64{2, 0}, live: []float64{2, 0}, loss: "sum", failure: "use --loss mean"},
-		"neither":        {frozen: []float64{2, 0}, live: []float64{2, 0}, loss: "mean", failure: "neither a mean nor"},
-		"only BatchNorm": {frozen: unit, live: []float64{3, 0}, batchNorm: true, line: "they differ by up to 200 %"},
+		"equal":          {frozen: unit, live: []float32{1, 1e-6}, line: "0.0001 %, which is rounding"},
+		"sum as mean":    {frozen: []float32{0.5, 0}, live: []float32{0.5, 0}, loss: "mean", failure: "use --loss sum"},
+		"mean as sum":    {frozen: []float32{2, 0}, live: []float32{2, 0}, loss: "sum", failure: "use --loss mean"},
+		"neither":        {frozen: []float32{2, 0}, live: []float32{2, 0}, loss: "mean", failure: "neither a mean nor"},
+		"only BatchNorm": {frozen: unit, live: []float32{3, 0}, batchNorm: true, line: "they differ by up to 200 %"},
 		"wrong despite BatchNorm": {
-			frozen: []float64{2, 0}, live: unit, loss: "sum", batchNorm: true, failure: "use --loss mean",
+			frozen: []float32{2, 0}, live: unit, loss: "sum", batchNorm: true, failure: "use --loss mean",
 		},
-		"noise":               {frozen: []float64{0, 1}, live: unit, noise: true, line: "draws noise"},
-		"wrong despite noise": {frozen: []float64{0, 2}, live: []float64{2, 0}, loss: "sum", noise: true, failure: "mean"},
-		"tokens":              {frozen: []float64{1, 0.1}, live: unit, line: "only about a mean"},
+		"noise":               {frozen: []float32{0, 1}, live: unit, noise: true, line: "draws noise"},
+		"wrong despite noise": {frozen: []float32{0, 2}, live: []float32{2, 0}, loss: "sum", noise: true, failure: "mean"},
+		"tokens":              {frozen: []float32{1, 0.1}, live: unit, line: "only about a mean"},
 		"nothing to compare":  {failure: "could not be compared"},
-		"negatives":           {frozen: []float64{0, 1}, live: unit, failure: "relates the rows"},
+		"negatives":           {frozen: []float32{0, 1}, live: unit, failure: "relates the rows"},
 	} {
 		alone := withGradients(unit, unit)
 		alone.BatchNorm, alone.Noise = c.batchNorm, c.noise
@@ -39,6 +39,18 @@ func TestADifferenceOfTheGradientsIsExplained(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(r.Lines), c.line) || !strings.Contains(r.Failure, c.failure) ||
 			(r.Failure == "") != (c.failure == "") {
 			t.Errorf("%s: got %+v", name, r)
+		}
+	}
+}
+
+func TestAScriptThatChangesTheSumFails(t *testing.T) {
+	withUpdate := func(update float32) Record {
+		return Record{Gradients: []Gradient{{Sketch: []float32{1}, Update: []float32{update}}}}
+	}
+	for update, fails := range map[float32]bool{1.01: false, 2: true} {
+		r := Compare(withUpdate(1), []Record{withUpdate(update)}, "sum")
+		if strings.Contains(r.Failure, "changes the summed gradient") != fails || r.Lines[1].Label != "updates" {
+			t.Errorf("an update of %v: got %+v", update, r)
 		}
 	}
 }

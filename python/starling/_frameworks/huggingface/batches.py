@@ -13,10 +13,12 @@ import torch
 import transformers
 from accelerate.utils import send_to_device
 
+from ..._clock.overhead import overhead
 from ..._clock.units import rows_of
 from ..._hooks.trainer import Overrides
 from ..._loops import sharing
-from ..._summing import ranks, signature
+from ..._summing import fingerprint, ranks, signature
+from ..._summing.audit import Method
 from ..._summing.sharing import Sharing
 from ..._summing.step import Batch, Layout, SharedStep, Step
 from ...mesh import Mesh
@@ -65,7 +67,11 @@ class TrainerBatches:
         replica = self._sharing.replica
         layout = layouts.layout_of(trainer, replica.parameters)
         holders = layout.holders.tensors if layout else replica.parameters
+        self._sharing.method = Method.PIECE
+        self._sharing.has_trials = not share_rows
         self._sharing.open(holders)
+        if self._sharing.auditor:
+            self._sharing.auditor.is_compiled = bool(trainer.args.torch_compile)
         self._rows = Rows(trainer, overrides, share_rows, holders)
         self._logs = Logs(trainer, overrides)
         self._group = Group(layout, self._rows, self._logs) if layout else None
@@ -113,6 +119,8 @@ class TrainerBatches:
         is_shared = isinstance(step, SharedStep)
         if not (taken := self._gather(iterator, step.batch) if is_shared else self._take(iterator, step.batch)):
             return [], None
+        if isinstance(step, SharedStep) and step.task:
+            step.fingerprint = self._fingerprint(taken, step.batch)
         self._batches, items = read(iter(taken), len(taken), *args, **options)
         if len(self._batches) == wanted and not is_shared and len(step.task) >= wanted:
             self._calls = 0
@@ -120,6 +128,13 @@ class TrainerBatches:
         self._calls = wanted
         own = self._batches[ranks.own() % len(self._batches) :: ranks.count()] if is_shared else self._batches
         return list(_padded(own, wanted)), items
+
+    def _fingerprint(self, micro_batches: list[Any], batch: Batch) -> list[float]:
+        """A stream has its own comparison. Several ranks repeat samples to fill the last step of an epoch."""
+        if isinstance(self._source, Stream) or ranks.count() > 1 and self._source.ends_epoch(batch.number):
+            return []
+        with overhead:
+            return fingerprint.of(micro_batches, self._sharing.order.describe(batch.epoch).fields)
 
     def _begin(self, number: int, iterator: Iterator[Any]) -> Step:
         if hasattr(self._trainer.optimizer, "train"):  # Schedule-Free has other parameters after an evaluation
@@ -175,15 +190,33 @@ class TrainerBatches:
         """Train this peer's tasks, and return the loss of the batch."""
         self._logs.begin(step)
         self._rows.begin(step.batch, self._batches, self._source.ends_epoch(step.batch.number))
+        aside = train
         if self._group:
-            self._group.train(train, step)
-            return self._logs.end(step)
-        for asked in step.pieces(partial(self._rows.prepare, train)):
-            if not self._rows.has(asked):
-                continue
-            piece = self._rows.feasible(asked)
-            step.substitute(asked, piece, all_do=not self._rows.has_rows(asked))
-            if self._rows.has_weight(piece):
-                step.record(piece, self._rows.train(train, piece))
-                self._logs.take_metrics([piece], self._rows.share_of_labels(piece))
+            aside = partial(self._group.train_alike, train)
+        while step.task:
+            if step.is_audited:
+                self._rows.audit(aside, step)
+            if self._group:
+                self._group.train_task(train, step)
+            else:
+                self._train_task(train, step)
+            if self._rows.confirm():
+                step.submit(repeats=True)
+            else:
+                step.restart()
+        if self._group:
+            self._group.deliver()
         return self._logs.end(step)
+
+    def _train_task(self, train: Train, step: SharedStep) -> None:
+        rows = self._rows
+        rows.prepare(train, step.task)
+        for asked in step.task:
+            step.begin_work(asked)
+            if rows.has(asked):
+                piece = rows.feasible(asked)
+                step.substitute(asked, piece, all_do=rows.is_whole_everywhere(asked))
+                if rows.has_weight(piece):
+                    step.record(piece, rows.train(train, piece))
+                    self._logs.take_metrics([piece], rows.share_of_labels(piece))
+            step.end_work()

@@ -32,20 +32,22 @@ class Group:
         self._rows = rows
         self._logs = logs
 
-    def train(self, train: Train, step: SharedStep) -> None:
-        """Train the tasks of a step, and give the optimizer the sum."""
+    def train_task(self, train: Train, step: SharedStep) -> None:
+        """Train the current task of a step."""
         rows = self._rows
-        while step.task:
-            task = [piece for piece in step.task if rows.has(piece)]
-            wanted = spread(task, ranks.count(), lambda piece: step.batch.layout.splits and rows.has_rows(piece))
-            rows.prepare(partial(self._train_alike, train), wanted)
-            step.begin_work(*step.task)
-            pieces = [rows.feasible(asked) for asked in task]
-            for asked, piece in zip(task, pieces):
-                step.substitute(asked, piece, all_do=not rows.has_rows(asked))
-            calls = spread([piece for piece in pieces if piece.parts], ranks.count(), rows.may_divide)
-            self._train_calls(train, step, [piece for piece in calls if rows.has_weight(piece)])
-            step.submit(repeats=True)
+        task = [piece for piece in step.task if rows.has(piece)]
+        wanted = spread(task, ranks.count(), lambda piece: step.batch.layout.splits and rows.has_rows(piece))
+        rows.prepare(partial(self.train_alike, train), wanted)
+        step.begin_work(*step.task)
+        pieces = [rows.feasible(asked) for asked in task]
+        for asked, piece in zip(task, pieces):
+            step.substitute(asked, piece, all_do=rows.is_whole_everywhere(asked))
+        calls = spread([piece for piece in pieces if piece.parts], ranks.count(), rows.may_divide)
+        self._train_calls(train, step, [piece for piece in calls if rows.has_weight(piece)])
+        step.end_work()
+
+    def deliver(self) -> None:
+        """Give the optimizer the sum."""
         self._layout.deliver()
 
     def _train_calls(self, train: Train, step: SharedStep, calls: list[Piece]) -> None:
@@ -61,8 +63,8 @@ class Group:
         for piece, loss in zip(calls, ranks.interleave([loss.cpu() for loss in losses])):
             step.record(piece, loss)
 
-    def _train_alike(self, train: Train, inputs: Any) -> Any:
-        """Run one pass of a trial, in which all ranks have the same inputs."""
+    def train_alike(self, train: Train, inputs: Any) -> Any:
+        """Run one pass of a trial or an audit, in which all ranks have the same inputs."""
         with self._layout.calling(1 / ranks.count(), is_last=True):
             loss = train(inputs)
         self._layout.holders.collect()

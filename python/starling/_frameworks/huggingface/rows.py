@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any
 
 from ..._hooks.trainer import Overrides
 from ..._loops.sharing import fresh
-from ..._summing.step import Batch, Layout, Piece
+from ..._summing.step import Batch, Layout, Piece, SharedStep
+from ..._summing.traces import shape_of
+from .losses import Losses, Shape
 from .micro_batch import MicroBatch, Weighting
-from .trial import Outcome, Trial
+from .trial import Outcome, Trial, silenced
 
 MAX_SIZED_ROWS = 1024  # these two are limits of the agent
 MAX_TOKENS = 1 << 20
@@ -34,9 +37,12 @@ class Rows:
         self._declared = declared
         self._outcome = Outcome(trims=declared is None and not trainer.args.torch_compile)  # other shapes recompile
         self._tried: set[str] = set()  # traits
+        self._losses = Losses()
+        self._shapes: list[Shape] | None = None  # of the losses of the current passes, if they are wanted
         self._age = 0
         self._batches: list[MicroBatch] = []
         self._was_divisible = False
+        self._has_divided = False  # the current task has pieces that need trials
         self._share = 1.0  # of its micro-batch's rows that the model gets
         self._weight = 1.0  # of their loss
         if declared is not False:
@@ -50,6 +56,7 @@ class Rows:
     def begin(self, batch: Batch, micro_batches: list[Any], ends_epoch: bool) -> None:
         """Take the micro-batches of a step."""
         self._batches = [MicroBatch(each, batch.layout.grain) for each in micro_batches]
+        self._losses.begin_step()
         self._was_divisible = self._was_divisible or any(each.is_divisible for each in self._batches)
         if self._batches and not self._was_divisible and not ends_epoch:
             self._outcome = Outcome("its micro-batches have fields that are not tensors of rows")
@@ -70,15 +77,53 @@ class Rows:
 
     def prepare(self, train: Train, task: list[Piece]) -> None:
         """Run the trials that a task needs."""
-        if self._declared or all(piece.is_whole for piece in task):
+        self._has_divided = not self._declared and not all(piece.is_whole for piece in task)
+        if not self._has_divided:
             return
-        while not self.obstacle and (untried := [b for b in self._batches if b.is_divisible and not self._is_tried(b)]):
-            batch = max(untried, key=lambda each: (len(each.traits - self._tried), -each.width))
+        while not self.obstacle and (untried := list(filter(self._needs_trial, range(len(self._batches))))):
+            self._try(train, max(untried, key=self._worth_of))
+
+    def _needs_trial(self, number: int) -> bool:
+        batch, losses = self._batches[number], self._losses
+        is_new = losses.is_new(number) or not self._is_tried(batch)
+        return is_new and batch.is_divisible and number not in losses.whole
+
+    def _worth_of(self, number: int) -> tuple[int, int]:
+        return len(self._batches[number].traits - self._tried), -self._batches[number].width
+
+    def _try(self, train: Train, number: int) -> None:
+        batch = self._batches[number]
+        with self._noting() as shapes:
             outcome = Trial(self._trainer, self._holders, partial(self._train_rows, train), batch).run(self._outcome)
-            if outcome is None:
-                return
+        if outcome is None:
+            self._losses.whole.update(filter(self._needs_trial, range(len(self._batches))))
+        elif not outcome.obstacle:
             self._outcome = outcome
             self._tried |= batch.traits
+            self._losses.accept(number, shapes)
+        elif not self._losses.reject(number, shapes):
+            self._outcome = outcome
+
+    @contextmanager
+    def _noting(self) -> Iterator[list[Shape]]:
+        self._shapes = []
+        try:
+            yield self._shapes
+        finally:
+            self._shapes = None
+
+    def confirm(self) -> bool:
+        """Report whether trials cover all losses of a task. Otherwise it must be prepared and trained again."""
+        return self._losses.confirm(self._has_divided)
+
+    def audit(self, train: Train, step: SharedStep) -> None:
+        """Repeat the first row of the step or, if that gives no gradient, its first micro-batch."""
+        batch = self._batches[0]
+        runs: list[Callable[[], Any]] = [lambda: train(fresh(batch.inputs))]
+        if step.batch.layout.splits and batch.is_divisible and not self._trainer.args.torch_compile:
+            runs.insert(0, partial(_tolerating, lambda: train(batch.select([0], trims=False))))
+        with silenced(self._trainer):
+            step.audit(runs, batch.inputs, [self._trainer, self._trainer.state])
 
     def has(self, piece: Piece) -> bool:
         """Report whether the step has the micro-batch of a piece. A loader may end sooner than it says."""
@@ -87,11 +132,16 @@ class Rows:
     def may_divide(self, piece: Piece) -> bool:
         """Report whether any rows of a piece can be trained by themselves."""
         batch = self._batches[piece.number]
-        return not self.obstacle and batch.is_divisible and bool(self._declared or self._is_tried(batch))
+        is_tried = self._is_tried(batch) and piece.number not in self._losses.whole
+        return not self.obstacle and batch.is_divisible and bool(self._declared or is_tried)
 
     def has_rows(self, piece: Piece) -> bool:
         """Report whether only a trial could keep the micro-batch of a piece from being divided."""
         return self._batches[piece.number].is_divisible
+
+    def is_whole_everywhere(self, piece: Piece) -> bool:
+        """Report whether all peers are known to keep the micro-batch of a piece whole."""
+        return not self.has_rows(piece) or piece.number in self._losses.known
 
     def feasible(self, piece: Piece) -> Piece:
         """Return what this peer trains for a piece. That may be no rows."""
@@ -112,7 +162,10 @@ class Rows:
         if piece.is_whole:
             return train(fresh(batch.inputs))
         weight = batch.weight(piece.parts, self._outcome.weighting)
-        return self._train_rows(train, batch.select(piece.parts, piece.trims), piece.share, weight)
+        with self._noting() as shapes:
+            loss = self._train_rows(train, batch.select(piece.parts, piece.trims), piece.share, weight)
+        self._losses.note(piece.number, shapes)
+        return loss
 
     def share_of_labels(self, piece: Piece) -> float:
         """Return the weight of a feasible piece in a mean over the labels of its micro-batch."""
@@ -131,8 +184,16 @@ class Rows:
 
     def _compute_loss(self, compute: Callable[..., Any], *args: Any, **options: Any) -> Any:
         """Scale the loss of some rows. For a sum that is divided by the step's tokens, the two factors cancel."""
-        if self._share == 1:
-            return compute(*args, **options)
-        if options.get("num_items_in_batch") is not None:
+        if self._share != 1 and options.get("num_items_in_batch") is not None:
             options["num_items_in_batch"] = options["num_items_in_batch"] * self._share
-        return compute(*args, **options) * self._weight
+        loss = compute(*args, **options)
+        if self._shapes is not None:
+            self._shapes.append(shape_of(loss))
+        return loss if self._share == 1 else loss * self._weight
+
+
+def _tolerating(run: Callable[[], Any]) -> Any:
+    """Return the loss of a single row, or 0. No trial has shown that the script can train one."""
+    with suppress(Exception):
+        return run()
+    return 0.0

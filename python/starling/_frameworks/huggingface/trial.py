@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from typing import Any, NamedTuple
 
 import torch
 
 from ..._hooks.trainer import overriding
 from ..._loops.sharing import fresh
-from ..._summing.traces import Snapshot, is_batch_norm, sample_gradient, without_dropout
+from ..._summing import sketch
+from ..._summing.traces import Snapshot, check_unchanged, is_batch_norm, without_dropout
 from .micro_batch import MicroBatch, Weighting
 
 # The distance that rounding explains, as a share of the gradient's length. Kernels round differently for other shapes.
 FLOAT32_TOLERANCE = 0.003
 HALF_TOLERANCE = 0.1
-SAMPLED_VALUES = 1 << 12  # of each gradient
 
 Train = Callable[[Any, float], Any]  # runs training_step on inputs that have a share of their micro-batch's rows
 
@@ -29,8 +29,13 @@ class Outcome(NamedTuple):
     trims: bool = False  # padding may be dropped
 
 
+def silenced(trainer: Any) -> AbstractContextManager[Any]:
+    """Keep a pass that does not count out of the trainer's log."""
+    return overriding(trainer, "log", lambda *_, **__: None)
+
+
 class Trial:
-    """One trial. It changes the random generators, and nothing else."""
+    """One trial. It changes the random generators, and checks that it has not changed the model's results."""
 
     def __init__(self, trainer: Any, holders: list[Any], train: Train, batch: MicroBatch) -> None:
         self._trainer = trainer
@@ -44,15 +49,20 @@ class Trial:
     def run(self, earlier: Outcome) -> Outcome | None:
         """Return None if the whole has no usable gradient, as after an overflow."""
         with self._observing():
-            whole = self._gradient(fresh(self._batch.inputs), 1.0)
+            whole = self._whole()
         if self._obstacle:
             return Outcome(self._obstacle)
-        if not whole.isfinite().all() or not whole.any():
+        if not sketch.is_usable(whole):
             return None
         outcome = self._compare(whole, earlier)
         if outcome.obstacle and earlier.trims and "padding" in self._batch.traits:
-            return self._compare(whole, earlier._replace(trims=False))
+            outcome = self._compare(whole, earlier._replace(trims=False))
+        if outcome.obstacle:  # or else the parts have just given the result of the first pass
+            check_unchanged(whole, self._whole(), self._whole)
         return outcome
+
+    def _whole(self) -> Any:
+        return self._gradient(fresh(self._batch.inputs), 1.0)
 
     def _compare(self, whole: Any, earlier: Outcome) -> Outcome:
         batch, parts = self._batch, []
@@ -65,7 +75,7 @@ class Trial:
 
         def distance(weighting: Weighting) -> float:
             total = sum(weight * gradient for rows, gradient in parts if (weight := batch.weight(rows, weighting)))
-            return float(((total - whole).norm() / whole.norm()).nan_to_num(1))
+            return sketch.distance(total, whole)
 
         best = min((earlier.weighting, *Weighting), key=distance)
         if distance(best) > self._tolerance:
@@ -75,18 +85,15 @@ class Trial:
     def _gradient(self, inputs: Any, share: float) -> Any:
         """Return a sample of the gradient on the host."""
         trainer = self._trainer
-        snapshot = Snapshot(trainer.model, trainer, trainer.state)
-        earlier = [p.grad for p in self._parameters]
+        snapshot = Snapshot(trainer.model, trainer, trainer.state, holders=self._parameters)
         try:
             for p in self._parameters:
                 p.grad = None
-            with without_dropout(trainer.model), overriding(trainer, "log", lambda *_, **__: None):
+            with without_dropout(trainer.model), silenced(trainer):
                 self._train(inputs, share)
-            return torch.cat([sample_gradient(p, SAMPLED_VALUES) for p in self._parameters])
+            return sketch.gradients(self._parameters)
         finally:
             snapshot.restore()
-            for p, gradient in zip(self._parameters, earlier):
-                p.grad = gradient
 
     @contextmanager
     def _observing(self) -> Iterator[None]:
