@@ -19,6 +19,9 @@ class Run:
         self.states = []  # that the script has given, if gives is set
         self.gives = False
         self.skips_turns = False
+        self.audits = None  # returns the scope of a step's audit
+        self.samples = []
+        self.applied = {}  # further fields of each apply
         self.peers = 1  # of which the script is the last
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
@@ -49,18 +52,22 @@ class Run:
             if isinstance(task, list):  # the rows of each call
                 count = sum(map(len, task))
                 return {"action": "train", "bits": 32, "task": {"count": count}, "calls": task, "trims": True}
-            return {"action": "train", "bits": 32, "task": dict(zip(("first", "count"), task))}
+            audit = self.audits(fields["step"]) if self.audits and kind == "begin" else 0
+            return {"action": "train", "bits": 32, "task": dict(zip(("first", "count"), task)), "audit": audit}
         head = {key: self.offers[-1][key] + 1 for key in ("step", "depth")}
-        return {"action": "apply", "bits": 32, "head": head, "give": self.gives, "blob": self.sum}
+        return {"action": "apply", "bits": 32, "head": head, "give": self.gives, "blob": self.sum, **self.applied}
 
-    def take_part(self, kind, blob, again=False):
-        if kind == "give":
+    def take_part(self, kind, blob, again=False, sample=None):
+        if kind == "sample":
+            self.samples.append(sample)
+        elif kind == "give":
             self.states.append(bytearray().join(blob))
         else:
             self.parts = [] if again else [*self.parts, bytes(blob)]
 
     def talk(self, a):
         sharing = {"sharing": True, "sums": True, "skips_turns": self.skips_turns} if self.tasks else {}
+        sharing["audits"] = bool(self.audits)
         self.copied = a.welcome(clocked=True, result="", **sharing)["parameters"] == "copied"
         a.turn(step=self.count(), clock=self.clock, advance=1, gain=1, **self.data())
         while (body := a.link.read()[0])["kind"] != "bye":
@@ -119,9 +126,10 @@ def always(*tasks):
 
 
 @contextmanager
-def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, tasks=None):
+def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, tasks=None, audits=None):
     """Yield a Run. The first step of a loop advances by 1, because the agent does not know its total before."""
     run = Run(advance, start, tasks)
+    run.audits = audits
     monkeypatch.chdir(folder)
     monkeypatch.setattr(starling.Mesh, "current", None)
     with agent(folder, *[run.talk] * attaches) as at, monkeypatch.context() as patch:

@@ -26,6 +26,7 @@ ORDER = [
     "_averaging",
     "_session",
     "mesh",
+    "_refusal",
     "sampler",
     "_data",
     "_distributed",

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from typing import NoReturn
 
 from .._hooks import project, source
+from .._refusal import refuse
 from .._session.processes import importing_main
-from ..link import Refused
 from ..mesh import Mesh
 
 COMMAND = os.environ.get("STARLING_ATTACH", "")
@@ -88,10 +88,3 @@ def claim(library: str, trainer: str) -> None:
 def refuse_search() -> NoReturn:
     """End a script that would train many models."""
     refuse("a hyperparameter search trains many models, and a run trains one: use starling run --fresh for each trial")
-
-
-def refuse(why: str) -> NoReturn:
-    """End the script, also if it catches every Exception. Its agent does not take that for the end of the run."""
-    if Mesh.current is not None and Mesh.current.active:
-        Mesh.current.close(Refused("model", why))
-    raise SystemExit(f"starling: {why}")

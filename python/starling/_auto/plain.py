@@ -13,6 +13,7 @@ from typing import Any
 
 from .._hooks import source, step
 from .._hooks.patches import around
+from .._refusal import refuse
 from ..mesh import Mesh
 from . import command
 
@@ -52,7 +53,7 @@ def _report(optimizer: Any) -> None:
         advice = "If it is the main training, add --loss mean or --loss sum to starling run, or change these lines"
         log.warning("this loop trains alone on each host. %s:\n%s", advice, edits)
     else:
-        command.refuse(f"this loop would train alone on each host. {DECLARE} Or change these lines:\n{edits}")
+        refuse(f"this loop would train alone on each host. {DECLARE} Or change these lines:\n{edits}")
 
 
 def _may_attach_later(calls: list[source.Call]) -> bool:

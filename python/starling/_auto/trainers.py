@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+from .._refusal import refuse
 from ..mesh import Mesh
 from . import command
 
@@ -22,7 +23,7 @@ def needs_callback(callbacks: Any) -> bool:
 def evaluate(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
     """Wrap a method that evaluates, and refuse a command that does nothing else."""
     if Mesh.current is None and command.may_attach() and _only_evaluates():
-        command.refuse("this command only evaluates, and each host would repeat all of it: run it without starling run")
+        refuse("this command only evaluates, and each host would repeat all of it: run it without starling run")
     return original(*args, **options)
 
 

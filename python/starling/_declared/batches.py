@@ -15,9 +15,9 @@ from typing import Any
 
 import torch
 
-from .._auto.command import refuse
 from .._clock.overhead import overhead
 from .._hooks.fetching import Draw, Guess
+from .._refusal import refuse
 from .._session import verification
 from .._session.generators import global_states
 from . import refusals

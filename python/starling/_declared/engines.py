@@ -7,8 +7,8 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from .._auto.command import refuse
 from .._hooks.patches import around
+from .._refusal import refuse
 from . import refusals
 
 

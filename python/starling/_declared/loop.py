@@ -12,10 +12,10 @@ from typing import Any
 import torch
 
 from .._auto import command
-from .._auto.command import refuse
 from .._clock.overhead import overhead
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around
+from .._refusal import refuse
 from .._session import verification
 from .._session.stopping import Stopped
 from .._summing import ranks

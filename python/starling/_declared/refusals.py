@@ -6,7 +6,7 @@ import os
 import sys
 from collections import Counter
 
-from .._auto.command import refuse
+from .._refusal import refuse
 
 PATIENCE = 3  # steps that show a loop to be unfit; libraries take single steps to create an optimizer's state
 

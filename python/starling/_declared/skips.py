@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .._auto.command import refuse
+from .._refusal import refuse
 from . import refusals
 from .passes import Portion
 

@@ -17,6 +17,7 @@ from .._hooks import source
 from .._hooks.patches import around
 from .._loops import counting
 from .._loops.unedited import Unedited
+from .._refusal import refuse
 from ..mesh import Mesh
 
 log = logging.getLogger("starling")
@@ -120,7 +121,7 @@ class Training:
 
         models = self._models()
         if not models:
-            command.refuse("the optimizer trains no prepared model: pass the model to Accelerator.prepare too")
+            refuse("the optimizer trains no prepared model: pass the model to Accelerator.prepare too")
         *others, last = self._accelerator._optimizers
         model = models[0] if len(models) == 1 else sys.modules["torch"].nn.ModuleList(models)
         mesh: Mesh = wrap(last, model).mesh

@@ -98,9 +98,11 @@ def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> boo
     """Derive the seeds of a loader's samplers from the script's, and report whether it has any that shuffle."""
     changed = False
     with SEEDS.guard():
+        for sampler in tree(loader):  # before any seed changes, because samplers may have one generator
+            _note_seed(vars(sampler), run_seed)
         for sampler in tree(loader):
             vars(sampler).pop(COMMON, None)
-            if _reseed(vars(sampler), peer, epoch, run_seed, ranks):
+            if _reseed(vars(sampler), peer, epoch, ranks):
                 changed = True
             elif isinstance(sampler, RandomSampler):
                 SEEDS.fail(f"{type(sampler).__name__} has neither a seed nor a generator")
@@ -111,14 +113,21 @@ def _seed_name(fields: dict[str, Any]) -> str | None:
     return next((name for name in ("initial_seed", "seed") if isinstance(fields.get(name), int)), None)
 
 
-def _reseed(fields: dict[str, Any], peer: str, epoch: int, run_seed: int, ranks: int) -> bool:
+def _note_seed(fields: dict[str, Any], run_seed: int) -> None:
+    if name := _seed_name(fields):
+        fields.setdefault("_script_seed", fields[name])
+    elif "generator" in fields:
+        seeded = isinstance(fields["generator"], torch.Generator)
+        fields.setdefault("_script_seed", fields["generator"].initial_seed() if seeded else run_seed)
+
+
+def _reseed(fields: dict[str, Any], peer: str, epoch: int, ranks: int) -> bool:
     name = _seed_name(fields)
     if name is None and "generator" not in fields:
         return False
     generator = fields.get("generator")
     seeded = isinstance(generator, torch.Generator)
-    own = fields[name] if name else fields["generator"].initial_seed() if seeded else run_seed
-    seed = zlib.crc32(f"{fields.setdefault('_script_seed', own)} {peer}".encode()) >> 1
+    seed = zlib.crc32(f"{fields['_script_seed']} {peer}".encode()) >> 1
     if name:
         fields[name] = seed  # such a sampler adds the epoch itself
     if seeded:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 from .._agent import archive
 from .._agent.stream import Stream
 from .._agent.zero import MasterPartition
-from .._checks.origin import Origin
 from .._checks.watch import ModuleWatch, is_private, watch_of
 from .._clock import kinds
 from .._clock.clock import Clock
@@ -25,6 +24,7 @@ from . import verification
 from .decision import Decision
 from .generators import Generators
 from .member import Coverage, Loop, Member, Sharing
+from .origin import Origin
 from .result import Result
 from .second_model import Succession
 from .training import Training

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, IntEnum
 from typing import Any, NamedTuple
 
-from .._auto.command import refuse
+from .._refusal import refuse
 
 
 class Action(Enum):

@@ -12,7 +12,7 @@ import torch
 from .._hooks.patches import around
 from .._session.session import Session
 
-_used: weakref.WeakSet[Any] = weakref.WeakSet()  # the scalers that have scaled a loss
+_used: weakref.WeakSet[Any] = weakref.WeakSet()  # the scalers that have scaled a loss in the current loop
 
 
 def scaler_class() -> Any:
@@ -20,10 +20,14 @@ def scaler_class() -> Any:
     return getattr(torch.amp, "GradScaler", None) or vars(torch.cuda.amp)["GradScaler"]
 
 
-@cache
 def watch_scalers() -> None:
-    """Notice a scaler before the first backward pass that has its scale."""
+    """Notice the scaler of a new loop before the first backward pass that has its scale."""
+    _used.clear()
+    _patch_scalers()
 
+
+@cache
+def _patch_scalers() -> None:
     def scale(original: Callable[..., Any], scaler: Any, *args: Any, **options: Any) -> Any:
         _used.add(scaler)
         return original(scaler, *args, **options)
@@ -36,6 +40,14 @@ def scalers_of(session: Session) -> list[Any]:
     unregistered = session.unregistered
     objects = [*session.training.followers().values(), *(unregistered.objects() if unregistered else ())]
     return [each for each in objects if hasattr(each, "get_scale")]
+
+
+def _active_scalers(session: Session) -> set[Any]:
+    """Return the scalers that apply to the loop. That of a trainer does even before this peer has had a task."""
+    of_trainer = session.training.parts.get("scaler")
+    used = {of_trainer} if of_trainer is not None else set(_used)
+    enabled = {each for each in used if getattr(each, "is_enabled", bool)()}
+    return enabled if len(enabled) < 2 else enabled.intersection(scalers_of(session))
 
 
 class LossScale:
@@ -53,9 +65,8 @@ class LossScale:
         """The factor on the loss."""
         if self._session is not None and self._scaler is None and self._known != len(_used):
             self._known = len(_used)
-            enabled = {each for each in scalers_of(self._session) or _used if getattr(each, "is_enabled", bool)()}
-            if len(enabled) == 1:
-                self._scaler = enabled.pop()
+            if len(active := _active_scalers(self._session)) == 1:
+                self._scaler = active.pop()
                 self._value = float(self._scaler.get_scale() or 1)
         return self._value
 

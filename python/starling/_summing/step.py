@@ -177,6 +177,7 @@ class SharedStep(Step):
         self.tallies: list[float] = []  # their sums, if there is a sum
         self.fingerprint: list[float] = []  # of the batch, for a comparison with the other peers
         self.gradient: Any = None  # a sample of the batch's, in a verification
+        self._has_sampled_all = False  # in an audit, so that the peers' gradients have all rows
         self._has_overflowed = False  # a task, if the agent finds it faulty
 
     @property
@@ -410,6 +411,7 @@ class SharedStep(Step):
         is_whole = self.has_all_rows and share > 0 if auditor.method is Method.KEEPS else share == 1
         if auditor.method is Method.PIECE or not is_whole:
             return {}
+        self._has_sampled_all = True
         return auditor.describe_task(self._vector.factor / share, loss / share)
 
     def _loss_values(self) -> list[float]:
@@ -453,7 +455,7 @@ class SharedStep(Step):
             p.grad = None
         self.losses = [factor * loss for loss in vector.sums.losses[:parts].view(-1, grain).sum(1).tolist()]
         self.tallies = vector.sums.tallies.tolist()
-        missed = 0 if self.has_all_rows and trained else max(round(parts * (1 - trained)), 0)
+        missed = 0 if self._has_sampled_all and trained else max(round(parts * (1 - trained)), 0)
         self._replica.counts.missed += missed
         self.lacks_parts = missed > 0
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import torch
 
-from .._auto.command import refuse
+from .._refusal import refuse
 from . import sketch
 
 LIBRARIES = {"torch", "transformers", "accelerate", "peft", "starling", "builtins"}  # their helpers keep no tallies

@@ -39,7 +39,7 @@ def test_two_peers_take_the_steps_of_one_machine(tmp_path, words):
     output = launch(tmp_path, f"loop.py {words}", flags(words))
     expected = alone(tmp_path, f"loop.py {words}")
     first, second = results(tmp_path)
-    assert "method     exact" in output and "warning" not in output and "missing" not in output, output
+    assert "method     declared" in output and "warning" not in output and "missing" not in output, output
     for peer in first, second:
         assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
         assert peer["evaluated"] == expected["evaluated"]
@@ -52,7 +52,7 @@ def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_resu
     output = launch(tmp_path, f"loop.py unpaced {words}", "--peers=2 --loss=mean")
     expected = alone(tmp_path, f"loop.py unpaced {words}")
     assert output.count("the fastest peer trains at its own speed") == 1, output
-    assert "method     exact" in output and "warning" not in output, output
+    assert "method     declared" in output and "warning" not in output, output
     result = json.loads((tmp_path / "result.json").read_text())  # the launcher does not wait for the other peer
     assert result["weights"] == pytest.approx(expected["weights"], abs=1e-5)
     assert result["trained"][-ROWS:] == expected["trained"][-ROWS:]
@@ -87,7 +87,7 @@ def test_peers_with_batchnorm_and_dropout_end_with_one_model(tmp_path):
 def test_peers_whose_rates_follow_their_own_losses_share_all_steps(tmp_path):
     output = launch(tmp_path, "loop.py plateau", flags(""))
     first, second = results(tmp_path)
-    assert "method     exact" in output and first["weights"] == second["weights"], output
+    assert "method     declared" in output and first["weights"] == second["weights"], output
 
 
 @pytest.mark.long

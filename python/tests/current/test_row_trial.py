@@ -161,6 +161,21 @@ def test_a_batch_of_a_new_kind_gets_another_trial(run):
     assert_same(run(SCATTERED, equal_at_first, **OPTIONS), run(None, equal_at_first, **OPTIONS))
 
 
+def test_a_second_loss_gets_its_own_trial_and_the_first_stays_divided(run):
+    def two_losses(**options):
+        def loss(x, y, _):
+            if trainer.state.global_step != 1:
+                return cross_entropy(x, y)
+            return cross_entropy(x[..., 0] @ x[..., 1].T, torch.arange(len(x)))
+
+        trainer = job(loss)(**options)
+        return trainer
+
+    shared = run(SCATTERED, two_losses, **OPTIONS)
+    assert_same(shared, run(None, two_losses, **OPTIONS))
+    assert splits(shared) and shared.shapes[-1][0] < 4
+
+
 def test_a_single_micro_batch_that_fails_ends_the_sharing(run, caplog):
     run(always((0, 1), (1, 3)), COUPLED["in-batch negatives"], gradient_accumulation_steps=1, max_steps=3)
     assert "does not share its batches: a step has one micro-batch, and the gradients" in caplog.text

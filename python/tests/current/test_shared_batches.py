@@ -21,7 +21,7 @@ OPTIONS = {"gradient_accumulation_steps": 4, "save_strategy": "no", "max_steps":
 def train(tmp_path_factory, monkeypatch):
     """Train with an agent that gives the tasks of each step or, for None, without Starling."""
 
-    def run(tasks, make=trainer_of, start=0, advance=1, resume=None, gives=False, **options):
+    def run(tasks, make=trainer_of, start=0, advance=1, resume=None, gives=False, audits=None, **options):
         folder = tmp_path_factory.mktemp("peer")
         monkeypatch.chdir(folder)
         trainer = make(**{**OPTIONS, **options})
@@ -29,10 +29,11 @@ def train(tmp_path_factory, monkeypatch):
             trainer.remove_callback(MeshCallback)
             trainer.train()
         else:
-            with clocked(folder, monkeypatch, advance, start, tasks=tasks) as agent:
+            with clocked(folder, monkeypatch, advance, start, tasks=tasks, audits=audits) as agent:
                 agent.gives = gives
                 trainer.train(resume)
             trainer.messages, trainer.states = agent.steps, agent.states
+            trainer.samples, trainer.submits = agent.samples, agent.submits
         trainer.folder = folder
         return trainer
 

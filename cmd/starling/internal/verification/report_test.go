@@ -83,7 +83,7 @@ func TestARecordIsReadFromTheLinesOfAScript(t *testing.T) {
 		}
 		r.Read("a", line)
 	}
-	if got := fmt.Sprint(r.Gradients); got != "[{1 [2] false} {2 [3] false}]" || !r.Complete || !r.Noise {
+	if got := fmt.Sprint(r.Gradients); got != "[{1 [2] [] false} {2 [3] [] false}]" || !r.Complete || !r.Noise {
 		t.Errorf("got %+v", r)
 	}
 }

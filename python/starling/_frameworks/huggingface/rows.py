@@ -85,8 +85,8 @@ class Rows:
 
     def _needs_trial(self, number: int) -> bool:
         batch, losses = self._batches[number], self._losses
-        is_new = losses.is_new(number) or not self._is_tried(batch)
-        return is_new and batch.is_divisible and number not in losses.whole
+        may_divide = batch.is_divisible and number not in losses.whole
+        return may_divide and (losses.is_new(number) or not self._is_tried(batch))
 
     def _worth_of(self, number: int) -> tuple[int, int]:
         return len(self._batches[number].traits - self._tried), -self._batches[number].width
@@ -132,8 +132,8 @@ class Rows:
     def may_divide(self, piece: Piece) -> bool:
         """Report whether any rows of a piece can be trained by themselves."""
         batch = self._batches[piece.number]
-        is_tried = self._is_tried(batch) and piece.number not in self._losses.whole
-        return not self.obstacle and batch.is_divisible and bool(self._declared or is_tried)
+        is_ruled_out = self.obstacle or not batch.is_divisible or piece.number in self._losses.whole
+        return not is_ruled_out and bool(self._declared or self._is_tried(batch))
 
     def has_rows(self, piece: Piece) -> bool:
         """Report whether only a trial could keep the micro-batch of a piece from being divided."""

@@ -10,8 +10,8 @@ from functools import partial
 from typing import Any, ClassVar
 
 from ..._agent import board
-from ..._auto import command
 from ..._hooks.trainer import restartable
+from ..._refusal import refuse
 from ..._summing import ranks
 from ...mesh import Mesh
 
@@ -92,7 +92,7 @@ def _take_batch_of_speaker(trainer: Any, key: str) -> bool:
     Agreement.is_alike = not is_valid or note[0] == devices
     rows: int = own if Agreement.is_alike else note[1]
     if rows % devices:
-        command.refuse(
+        refuse(
             f"the run's batch has {rows} rows, as on its first host, and the {devices} devices of this one cannot "
             "divide that: choose another batch size, or start one process for each GPU with --peers gpus"
         )

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from .._session.generators import SEEDS
-from .watch import ModuleWatch, Watch, sample
+from .._checks.watch import ModuleWatch, Watch, sample
+from .generators import SEEDS
 
 log = logging.getLogger("starling")
 
