@@ -13,9 +13,10 @@ from .._loops.gain import GradientScale
 from .._session import verification
 from .._summing import fingerprint
 from .._summing.audit import Method
+from .._summing.batch import Batch, Layout, Piece
 from .._summing.instruction import Action
 from .._summing.sharing import Sharing
-from .._summing.step import Batch, Layout, Piece, SharedStep, Step
+from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from .course import Course
 from .passes import Portion, portion_of, whole

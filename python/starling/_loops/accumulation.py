@@ -9,10 +9,11 @@ from typing import Any
 
 from .._hooks import backward
 from .._hooks.accelerator import Counter
+from .._summing.batch import Batch, Piece
 from .._summing.figures import is_figure
 from .._summing.holders import ShardHolders
 from .._summing.sharing import SEVERAL_GRADIENTS, Sharing
-from .._summing.step import Batch, Piece, SharedStep, Step
+from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from . import sharing
 from .loop import Loop

@@ -15,9 +15,10 @@ from .._clock.units import rows_of
 from .._data.sharding import views_of
 from .._hooks import samplers
 from .._summing import fingerprint, ranks, signature
+from .._summing.batch import Layout, Piece
 from .._summing.deferred import Deferred, resolve
 from .._summing.order import Order, Pass
-from .._summing.step import Layout, Piece, SharedStep, Step
+from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from ..sampler import DistributedSampler
 from .cycle import Cycle

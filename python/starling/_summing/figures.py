@@ -5,7 +5,7 @@ from __future__ import annotations
 import zlib
 from typing import Any
 
-from .step import Batch, Piece
+from .batch import Batch, Piece
 
 MAX_NAMES = 24
 

@@ -18,6 +18,7 @@ from .._session.training import ORDER
 from ..mesh import Mesh
 from . import codes, ranks, sharded, transfer
 from .audit import PROCESS, Auditor, Method
+from .batch import Batch
 from .channel import Channel
 from .comparison import Comparison, Unshared
 from .holders import Holders, holders_of, is_only_fsdp
@@ -26,7 +27,7 @@ from .order import Order
 from .replica import HalfLoaded, Replica
 from .scales import LossScale, watch_scalers
 from .standing import Standing, State
-from .step import Batch, RepeatedStep, SharedStep, Step
+from .step import RepeatedStep, SharedStep, Step
 from .upload import Upload
 from .vector import Vector
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from statistics import fmean
-from typing import Any, NamedTuple
+from typing import Any
 
 import torch
 
@@ -20,6 +20,7 @@ from .._session import verification
 from .._session.session import Session
 from . import comparison, fingerprint, ranks, sketch
 from .audit import Auditor, Method
+from .batch import Batch, Piece, pieces_of, task_of
 from .holders import Holders
 from .instruction import WHOLE, Action, Instruction, Overflow, Scope
 from .replica import Replica
@@ -27,71 +28,6 @@ from .scales import LossScale
 from .upload import Upload
 
 ROUNDING = 1e-5  # of a sum of shares in float32
-
-
-class Layout(NamedTuple):
-    """The full batch of a loop's step, and what the loop can do with it."""
-
-    micro_batches: int
-    rows: int = 0  # in all of them; 0 if unknown
-    splits: bool = False  # it can train some of the rows of a micro-batch
-    eager: bool = True  # it must train something in every step
-    repeats: bool = True  # it can train the part of a late peer after its own
-
-    @property
-    def parts(self) -> int:
-        """The units in which the agent counts."""
-        return self.rows or self.micro_batches
-
-    @property
-    def grain(self) -> int:
-        """The parts in a micro-batch."""
-        return self.parts // self.micro_batches
-
-
-class Batch(NamedTuple):
-    """The batch of one step."""
-
-    layout: Layout
-    number: int  # of the step in its loop
-    epoch: int
-    length: int  # its micro-batches; the last batch of an epoch may be short
-    settled: int = 0  # the step from which a joining peer's loop knows its learning rate
-
-
-class Piece(NamedTuple):
-    """Some of the parts of one micro-batch."""
-
-    number: int  # of the micro-batch in its step
-    parts: Sequence[int]  # in rising order
-    of: int
-    trims: bool = False  # it should drop the padding that its rows do not need
-
-    @property
-    def share(self) -> float:
-        """The factor on a loss that is a mean over its rows."""
-        return len(self.parts) / self.of
-
-    @property
-    def is_whole(self) -> bool:
-        """Whether it is the micro-batch as the script would train it."""
-        return self.share == 1 and not self.trims
-
-
-def pieces_of(batch: Batch, first: int, count: int) -> list[Piece]:
-    """Return the pieces in a range of parts, as far as the batch has them."""
-    grain = batch.layout.grain
-    cuts = ((i, range(max(first - i * grain, 0), min(first + count - i * grain, grain))) for i in range(batch.length))
-    return [Piece(i, parts, grain) for i, parts in cuts if parts]
-
-
-def _task_of(batch: Batch, answer: Instruction) -> list[Piece]:
-    """Return the pieces that an instruction asks for."""
-    if answer.calls is None:
-        return pieces_of(batch, answer.task.start, len(answer.task))
-    grain, trims = batch.layout.grain, answer.trims
-    pieces = (Piece(rows[0] // grain, sorted(row % grain for row in rows), grain, trims) for rows in answer.calls)
-    return [piece for piece in pieces if piece.number < batch.length]
 
 
 class Step:
@@ -338,7 +274,7 @@ class SharedStep(Step):
         self.task = []
         if trains:
             self.has_had_task = True
-            self._begin_task(_task_of(self.batch, answer))
+            self._begin_task(task_of(self.batch, answer))
             self._upload.begin(answer.bits)
             if self._auditor and answer.audit:
                 self._auditor.begin(self._session.clock.origin + self.batch.number)

@@ -5,7 +5,7 @@ import torch
 from clocked import always, clocked
 from launched import alone, launch, results
 from starling._frameworks.huggingface.group import spread
-from starling._summing.step import Piece
+from starling._summing.batch import Piece
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET
 from transformers import Trainer, TrainingArguments
@@ -95,7 +95,7 @@ def test_the_last_pieces_of_a_task_occupy_all_ranks(sizes, ranks, calls):
 def test_other_loops_share_their_batches_between_equal_groups(tmp_path, words, flag):
     output = launch(tmp_path, f"replicas.py {words}", f"{SHARED} {flag}")
     expected = alone(tmp_path, f"replicas.py {words}")
-    assert "method     exact" in output and "the same on all peers" in output, output
+    assert f"method     {'declared' if flag else 'exact'}" in output and "the same on all peers" in output, output
     for peer in results(tmp_path):
         assert peer["weights"] == pytest.approx(expected["weights"], abs=0.02 if "bfloat16" in words else 1e-5)
         assert len(peer["trained"]) < 0.8 * len(expected["trained"])

@@ -8,7 +8,7 @@ import transformers
 from clocked import always
 from starling._frameworks.huggingface.micro_batch import MicroBatch, trimmed_width
 from starling._frameworks.huggingface.rows import Rows
-from starling._summing.step import Layout
+from starling._summing.batch import Layout
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET
 from test_shared_batches import SGD, assert_same, by_trl, language_model, packed_by_trl, train  # noqa: F401

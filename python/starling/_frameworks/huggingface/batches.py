@@ -19,8 +19,9 @@ from ..._hooks.trainer import Overrides
 from ..._loops import sharing
 from ..._summing import fingerprint, ranks, signature
 from ..._summing.audit import Method
+from ..._summing.batch import Batch, Layout
 from ..._summing.sharing import Sharing
-from ..._summing.step import Batch, Layout, SharedStep, Step
+from ..._summing.step import SharedStep, Step
 from ...mesh import Mesh
 from . import layouts, sizes
 from .group import Group

@@ -7,7 +7,8 @@ from functools import partial
 from typing import Any
 
 from ..._summing import ranks
-from ..._summing.step import Piece, SharedStep
+from ..._summing.batch import Piece
+from ..._summing.step import SharedStep
 from .layouts import Replicated
 from .logs import Logs
 from .rows import Rows, Train

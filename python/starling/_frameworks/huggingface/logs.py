@@ -7,8 +7,9 @@ from functools import cache
 from typing import Any
 
 from ..._hooks.trainer import Overrides, overriding
+from ..._summing.batch import Piece
 from ..._summing.figures import Figures, is_figure
-from ..._summing.step import Piece, SharedStep
+from ..._summing.step import SharedStep
 
 TOKENS = "_total_train_tokens"  # trl counts them in compute_loss
 

@@ -9,7 +9,8 @@ from typing import Any
 
 from ..._hooks.trainer import Overrides
 from ..._loops.sharing import fresh
-from ..._summing.step import Batch, Layout, Piece, SharedStep
+from ..._summing.batch import Batch, Layout, Piece
+from ..._summing.step import SharedStep
 from ..._summing.traces import shape_of
 from .losses import Losses, Shape
 from .micro_batch import MicroBatch, Weighting

@@ -11,8 +11,9 @@ import torch
 from ..._hooks import batches, fit_loop
 from ..._hooks.trainer import Overrides
 from ..._loops import sharing
+from ..._summing.batch import Batch, Piece
 from ..._summing.sharing import SEVERAL_GRADIENTS, Sharing
-from ..._summing.step import Batch, Piece, RepeatedStep, SharedStep, Step
+from ..._summing.step import RepeatedStep, SharedStep, Step
 from ...mesh import Mesh
 from .logs import Logs
 

@@ -8,8 +8,9 @@ from typing import Any
 import torch
 
 from ..._hooks.trainer import overriding
+from ..._summing.batch import Piece
 from ..._summing.figures import Figures, is_figure
-from ..._summing.step import Piece, SharedStep
+from ..._summing.step import SharedStep
 
 MEANS = ("mean", torch.mean)
 SUMS = ("sum", torch.sum)
