@@ -7,9 +7,10 @@ from functools import partial
 from typing import Any
 
 from .._agent import board
-from .._auto.command import claim, refuse
+from .._auto.command import claim
 from .._checks.watch import is_private
 from .._clock.units import rows_of
+from .._refusal import refuse
 from .._summing import ranks
 from .._summing.traces import is_batch_norm
 from ..mesh import Mesh
