@@ -17,6 +17,7 @@ import (
 const (
 	sharedSteps = 200
 	rounding    = 1e-5 // the deviation that another order of additions explains
+	auditShare  = 0.02 // of a run's time
 )
 
 // accumulator is plain SGD on a bowl. The noise of a micro-batch depends only on its step and its index.
@@ -124,16 +125,27 @@ func withLatency(latency consensus.Duration) func(*run) {
 
 func forceSharing(r *run) { r.config.Options.Batches = consensus.SharedBatches }
 
-// inexact returns the micro-batches that were missed, and those that were repeated.
+// inexact returns the micro-batches that were missed, and those that were repeated beyond the budget of the audits.
 func (s *sharedRun) inexact() (missed, repeated int) {
+	piece := 1 // with which each batch begins, and which an audit repeats
+	for _, p := range s.config.Peers {
+		piece = max(piece, p.Trainer.(*accumulator).group)
+	}
+	firstAudit := 2 * piece * len(s.config.Peers)
+	budget := firstAudit + int(auditShare*float64(sharedSteps*s.micro))
+	audited := 0
 	for step := range sharedSteps {
 		for index := range s.micro {
 			count := s.trained[[2]int{step, index}]
 			missed += max(1-count, 0)
-			repeated += max(count-1, 0)
+			if index < piece {
+				audited += max(count-1, 0)
+			} else {
+				repeated += max(count-1, 0)
+			}
 		}
 	}
-	return missed, repeated
+	return missed, repeated + max(audited-budget, 0)
 }
 
 // scriptAlone returns the model of a script that runs without an agent.
@@ -193,7 +205,7 @@ func TestPortionsFollowSpeeds(t *testing.T) {
 		{8, equal(4), 3.7},
 		{8, equal(8), 7},
 		{16, []float64{1, 1, 0.5, 0.25}, 2.5},
-		{8, []float64{1, 1, 0.01}, 1.9},
+		{8, []float64{1, 1, 0.01}, 1.9 * (1 - auditShare)},
 	} {
 		r := newSharedRun(t, "auto", c.micro, c.speeds)
 		sooner := r.finish()

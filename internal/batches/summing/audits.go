@@ -142,7 +142,7 @@ func (m *Machine) auditCost(workers []*link) (cost protocol.Duration) {
 	return cost
 }
 
-// wholeAudits returns the batches by which each of some peers trains more than its portions, if an audit needs whole ones.
+// wholeAudits returns the batches that each of some peers trains beyond its portions, if an audit needs whole ones.
 func wholeAudits(o Offer, peers int) float64 {
 	return float64(1+min(o.Ahead, 1)) * (1 - 1/float64(peers))
 }
@@ -153,7 +153,7 @@ type ballot struct {
 	voters []*link // to which its indexes refer
 }
 
-// byAuthority puts the trainer first that wins a tie: the speaker, or else the one that has given least cause for doubt.
+// byAuthority puts the trainer first that wins a tie: the speaker, or else the one with the least cause for doubt.
 func byAuthority(a, b *link) int {
 	rank := func(l *link) []int {
 		return []int{numberOf(!l.Speaks), -int(l.Standing.Best), l.Standing.Doubt, int(l.Standing.Surprise)}

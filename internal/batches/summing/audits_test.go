@@ -128,7 +128,8 @@ func TestTheRecordNamesTheStepsOfALateFault(t *testing.T) {
 		p.model, p.wrongFrom = 1, 5
 		n.run()
 		n.requireExcluded(p.name)
-		if s := n.peers[0].record.Spoiled; s.First == 0 || s.First > p.wrongFrom+1 || s.Last <= p.wrongFrom || s.Last == testSteps {
+		s := n.peers[0].record.Spoiled
+		if s.First == 0 || s.First > p.wrongFrom+1 || s.Last <= p.wrongFrom || s.Last == testSteps {
 			t.Errorf("%s may have spoiled %+v", p.name, s)
 		}
 	}

@@ -151,7 +151,8 @@ func (m *Machine) sound(members []*link) []*link {
 	return sound
 }
 
-// hasOutlastedRetry reports whether the peers that should train a task again have had their time. Their scripts may hang.
+// hasOutlastedRetry reports whether the peers that should train a task again have had their time.
+// Their scripts may hang.
 func (m *Machine) hasOutlastedRetry() bool {
 	var slowest protocol.Duration
 	for _, l := range m.group {

@@ -37,6 +37,7 @@ var consensusRules = map[string]importRule{
 		why:  "the store knows where parameters are, and nothing of peers or time",
 		pure: true,
 	},
+	"internal/batches/audit":    {pure: true, may: []string{"internal/seed"}, why: "a comparison knows no peers"},
 	"internal/batches/gradient": {pure: true, may: []string{"vec", "internal/floats"}, why: "a code knows no peers"},
 	"internal/batches/stepcost": {
 		pure: true,
@@ -47,7 +48,7 @@ var consensusRules = map[string]importRule{
 		pure: true,
 		may: []string{
 			"consensus/protocol", "consensus/shard", "train", "vec", "internal/seed", "internal/floats",
-			"internal/batches/gradient", "internal/batches/stepcost",
+			"internal/batches/audit", "internal/batches/gradient", "internal/batches/stepcost",
 		},
 		why: "both drivers run it beside the lifecycle",
 	},

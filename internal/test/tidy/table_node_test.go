@@ -40,7 +40,7 @@ var nodeRules = map[string]importRule{
 	"node/internal/sums": {
 		may: []string{
 			"consensus/protocol", "internal/batches/summing", "internal/batches/gradient", "internal/frame", "internal/floats",
-			"internal/shm", "internal/disk", "vec",
+			"internal/batches/audit", "internal/shm", "internal/disk", "vec",
 		},
 		others: []string{"go.uber.org/zap"},
 		why:    "it gets streams and a trainer's connection, and knows neither the mesh nor the model",
@@ -71,7 +71,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node/internal/report": {
 		may: []string{
-			"internal/notice", "internal/batches/summing", "internal/batches/gradient",
+			"internal/notice", "internal/batches/summing", "internal/batches/gradient", "internal/batches/audit",
 			"consensus", "gossip", "observe", "train", "train/task", "settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
 			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol",

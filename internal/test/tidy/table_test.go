@@ -196,8 +196,8 @@ var baseRules = map[string]importRule{
 		why: "an invitation is decoded without a network or a file, so that it can be fuzzed",
 	},
 	"cmd/starling/internal/verification": {
-		others: []string{"gonum.org/v1/gonum/floats"},
-		why:    "it only compares the records that scripts print",
+		may: []string{"internal/batches/audit"},
+		why: "it only compares the records that scripts print",
 	},
 	"cmd/starling/internal/tensorboard": {
 		may:    []string{"observe", "testnet/eventlog", "internal/logname"},

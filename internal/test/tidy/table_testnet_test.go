@@ -84,7 +84,7 @@ var testnetRules = map[string]importRule{
 	"testnet/storm": {
 		may: []string{
 			"testnet", "testnet/attack", "testnet/sim", "consensus", "consensus/lifecycle", "topology", "train", "vec",
-			"consensus/protocol", "internal/seed", "settings",
+			"consensus/protocol", "internal/seed", "internal/batches/audit", "settings",
 		},
 		why: "testing thousands of networks is only feasible in virtual time",
 	},
