@@ -123,8 +123,9 @@ class Rows:
         runs: list[Callable[[], Any]] = [lambda: train(fresh(batch.inputs))]
         if step.batch.layout.splits and batch.is_divisible and not self._trainer.args.torch_compile:
             runs.insert(0, partial(_tolerating, lambda: train(batch.select([0], trims=False))))
+        inputs = [each.inputs for each in self._batches]  # the loss is divided by the labels of them all
         with silenced(self._trainer):
-            step.audit(runs, batch.inputs, [self._trainer, self._trainer.state])
+            step.audit(runs, inputs, [self._trainer, self._trainer.state])
 
     def has(self, piece: Piece) -> bool:
         """Report whether the step has the micro-batch of a piece. A loader may end sooner than it says."""
