@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator
+import zlib
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from statistics import fmean
@@ -148,10 +149,11 @@ class SharedStep(Step):
         if self._auditor and self._auditor.observer:
             self._auditor.observer.resume()
 
-    def audit(self, runs: Iterable[Callable[[], Any]], inputs: Any, owners: list[Any]) -> None:
+    def audit(self, runs: Mapping[str, Callable[[], Any]], inputs: Any, owners: list[Any]) -> None:
         """Give the agent the sample of the first run whose gradient is not zero, before the task.
 
-        Each run trains a piece of the inputs, and returns its loss. owners is as for Auditor.repeat.
+        Each run trains the piece of the inputs that its key names, and returns its loss.
+        owners is as for Auditor.repeat.
         """
         auditor, measures = self._auditor, self.answer.audit is Scope.ALL
         sample: dict[str, Any] = {}
@@ -162,8 +164,9 @@ class SharedStep(Step):
             return run()
 
         with overhead:
-            auditor.observer.inputs = fingerprint.exact(inputs)
-            for run in runs:
+            of_inputs = fingerprint.exact(inputs)
+            for piece, run in runs.items():
+                auditor.observer.inputs = None if of_inputs is None else zlib.crc32(piece.encode(), of_inputs)
                 sample = auditor.repeat(partial(seeded, run), owners, 1 / self._scale.value, measures)
                 if not sample or any(sample["sketch"]):
                     break

@@ -42,6 +42,27 @@ def test_peers_with_other_tasks_dropout_and_precision_give_the_same_sample(run):
     assert half["precision"] == 2**-7 and 0 < distance(half, plain) < 2 * half["rounding"]
 
 
+def test_a_host_with_smaller_micro_batches_gives_the_same_sample(run):
+    plain = run(HALVES, job(), audits=lambda _: ALL, **OPTIONS).samples[0]
+    options = OPTIONS | {"gradient_accumulation_steps": 4, "per_device_train_batch_size": 2}
+    other = run(HALVES, job(), audits=lambda _: ALL, **options).samples[0]
+    assert distance(other, plain) < 1e-5 and other["loss"] == pytest.approx(plain["loss"])
+
+
+def test_other_labels_in_a_later_micro_batch_count_as_other_inputs(run):
+    def in_order(ignored):
+        def make(**options):
+            trainer = job()(**options)
+            trainer.train_dataset[7][1] = ignored
+            trainer._get_train_sampler = lambda *_: range(64)
+            return trainer
+
+        return run(HALVES, make, audits=lambda _: ALL, **OPTIONS).samples[0]
+
+    plain, other = in_order(1), in_order(-100)
+    assert distance(other, plain) > 0.003 and other["inputs"] != plain["inputs"]
+
+
 class Quantised(torch.nn.Module):
     """At its first call it takes the scale from its weight, like an 8-bit layer of bitsandbytes."""
 

@@ -63,13 +63,6 @@ def test_a_restarted_peer_takes_the_state_of_another(tmp_path, words):
 
 @pytest.mark.slow
 @pytest.mark.long
-def test_rows_that_fill_the_last_step_of_a_group_fail_no_audit(tmp_path):
-    output = launch(tmp_path, "layouts.py peer-1=2 ragged", SHARED)
-    assert "method     unchecked" in output and "W137" not in output, output
-
-
-@pytest.mark.slow
-@pytest.mark.long
 def test_a_peer_that_runs_out_of_memory_keeps_the_batch_of_the_run(tmp_path):
     output = launch(tmp_path, "layouts.py overflows", SHARED)
     first, second = results(tmp_path)

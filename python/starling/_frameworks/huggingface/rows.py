@@ -120,12 +120,24 @@ class Rows:
     def audit(self, train: Train, step: SharedStep) -> None:
         """Repeat the first row of the step or, if that gives no gradient, its first micro-batch."""
         batch = self._batches[0]
-        runs: list[Callable[[], Any]] = [lambda: train(fresh(batch.inputs))]
+        runs: dict[str, Callable[[], Any]] = {}
         if step.batch.layout.splits and batch.is_divisible and not self._trainer.args.torch_compile:
-            runs.insert(0, partial(_tolerating, lambda: train(batch.select([0], trims=False))))
+            runs["row"] = partial(self._train_first_row, train)
+        runs["micro-batch"] = lambda: train(fresh(batch.inputs))
         inputs = [each.inputs for each in self._batches]  # the loss is divided by the labels of them all
         with silenced(self._trainer):
             step.audit(runs, inputs, [self._trainer, self._trainer.state])
+
+    def _train_first_row(self, train: Train) -> Any:
+        """Give the row its weight in the step, which is the same at a host with other micro-batches.
+
+        Return its loss, or 0 if it fails. No trial has shown that the script can train a single row.
+        """
+        batch = self._batches[0]
+        copies = max(self._trainer.args.n_gpu, 1)  # DataParallel needs a row for each device
+        with suppress(Exception):
+            return self._train_rows(train, batch.select([0] * copies, trims=False), copies / batch.size, 1 / batch.size)
+        return 0.0
 
     def has(self, piece: Piece) -> bool:
         """Report whether the step has the micro-batch of a piece. A loader may end sooner than it says."""
@@ -191,11 +203,4 @@ class Rows:
         loss = compute(*args, **options)
         if self._shapes is not None:
             self._shapes.append(shape_of(loss))
-        return loss if self._share == 1 else loss * self._weight
-
-
-def _tolerating(run: Callable[[], Any]) -> Any:
-    """Return the loss of a single row, or 0. No trial has shown that the script can train one."""
-    with suppress(Exception):
-        return run()
-    return 0.0
+        return loss if self._weight == 1 else loss * self._weight

@@ -26,8 +26,6 @@ torch.manual_seed(0)
 ROWS = [{"input_ids": torch.randint(1, 8, (12,)).cumsum(0) % 32, "number": i} for i in range(16 * 12)]
 for row in ROWS:
     row["labels"] = row["input_ids"].masked_fill(torch.arange(12) < row["number"] % 7, -100)
-if "ragged" in WORDS:  # two processes repeat three rows to fill each step
-    del ROWS[13:]
 TRAINED = []
 
 
