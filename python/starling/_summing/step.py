@@ -174,8 +174,9 @@ class SharedStep(Step):
             self._tell_sample(auditor, sample)
 
     def _tell_sample(self, auditor: Auditor, sample: dict[str, Any]) -> None:
+        """The leader may hold the vote before this peer submits, so the sample has the fingerprint too."""
         auditor.release()
-        self._channel.tell("sample", sample=sample)
+        self._channel.tell("sample", sample={**sample, "data": self.fingerprint})
 
     def begin_work(self, *pieces: Piece) -> None:
         with overhead:

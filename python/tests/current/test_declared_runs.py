@@ -132,9 +132,8 @@ def test_verify_exposes_a_wrong_declaration(tmp_path, words, declared, advice):
 @pytest.mark.long
 def test_verify_tells_batchnorm_from_a_wrong_declaration(tmp_path):
     output = verify(tmp_path, "loop.py batchnorm dropout", "--loss=mean")
-    assert re.search(r"gradients .*which is rounding\nbatchnorm .* by up to \d\d+ %\nspeed-up .*\nlimit ", output), (
-        output
-    )
+    lines = r"gradients .*which is rounding\nupdates .*explain\nbatchnorm .* by up to \d\d+ %\nspeed-up .*\nlimit "
+    assert re.search(lines, output), output
 
 
 @pytest.mark.long
