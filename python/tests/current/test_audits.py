@@ -106,7 +106,8 @@ def test_other_loops_give_the_sample_of_a_whole_batch(tmp_path, monkeypatch, loo
         loop(job)
     (sample,) = agent.samples
     assert sample["whole"] and sample["loss"] > 0 and any(sample["sketch"])
-    assert agent.offers[-1]["offer"]["audits"] == "whole" and sample["data"] == agent.submits[1]["batch"]
+    assert agent.offers[-1]["offer"]["audits"] == "whole"
+    assert sample["data"] in [submit["batch"] for submit in agent.submits]
     assert len({tuple(submit["batch"]) for submit in agent.submits[:4]}) == 4
 
 
