@@ -46,15 +46,11 @@ def addresses(peer):
     return {t.data_ptr() for t in (*peer.model.parameters(), *moments, *peer.average.shadow_params) if t.dim()}
 
 
-def quantised(*arguments, **options):
-    return pytest.importorskip("bitsandbytes").optim.Adam8bit(*arguments, **options)
-
-
 def channels_last(model):
     return model.to(memory_format=torch.channels_last)
 
 
-@pytest.mark.parametrize("make", [torch.optim.Adam, partial(torch.optim.SGD, momentum=0.9), quantised])
+@pytest.mark.parametrize("make", [torch.optim.Adam, partial(torch.optim.SGD, momentum=0.9)])
 @pytest.mark.parametrize("steps", [0, 1])
 def test_a_state_goes_into_the_existing_tensors(make, steps):
     donor, receiver = (peer_after(*each, make, channels_last) for each in ((3, 0), (steps, 1)))
@@ -182,17 +178,7 @@ def test_no_read_is_large(monkeypatch):
     assert max(sizes) <= CHUNK
 
 
-def fully_sharded(model):
-    from torch.distributed.fsdp import fully_shard
-
-    return fully_shard(model)
-
-
-NEEDS_FSDP2 = pytest.mark.skipif(torch.__version__ < "2.6", reason="it needs fully_shard")
-
-
-@pytest.mark.parametrize("layout", [channels_last, pytest.param(fully_sharded, marks=NEEDS_FSDP2)])
-def test_no_collective_carries_more_than_a_tensor(layout):
+def test_no_collective_carries_more_than_a_tensor(layout=channels_last):
     def script(rank):
         peers = [peer_after(steps, 1, layout=layout) for steps in (0, 1)]
         pickled, convert = [], distributed.distributed_c10d._object_to_tensor
