@@ -74,7 +74,7 @@ func (d *descent) noteSum(x, sum []float32) {
 	right.step = d.step
 	right.Take(0, parts, parts)
 	right.Gradient(x, gradient)
-	if audit.Distance(sum, gradient) > spoiledFrom*audit.Length(gradient) {
+	if vec.Distance(sum, gradient) > spoiledFrom*audit.Length(gradient) {
 		step := uint64(d.step) + 1
 		*d.spoiled = d.spoiled.Union(audit.Span{First: step, Last: step})
 	}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/vec"
 )
 
 const halfPrecision = 0x1p-7
@@ -143,7 +145,7 @@ func TestASketchKeepsDistances(t *testing.T) {
 		a[i] = 1 + random.Float32()
 		b[i] = a[i] + 0.1*random.Float32()
 	}
-	if ratio := Distance(SketchOf(a), SketchOf(b)) / Distance(a, b); math.Abs(ratio-1) > 0.2 {
+	if ratio := vec.Distance(SketchOf(a), SketchOf(b)) / vec.Distance(a, b); math.Abs(ratio-1) > 0.2 {
 		t.Errorf("it changes the distance by a factor of %.2f", ratio)
 	}
 	if a[7] = float32(math.NaN()); SketchOf(a) != nil {

@@ -3,6 +3,8 @@ package audit
 import (
 	"fmt"
 	"math"
+
+	"github.com/starling-ml/starling/vec"
 )
 
 // Outcome is the result of a comparison.
@@ -104,7 +106,7 @@ func Compare(s, reference *Sample) Finding {
 		return Finding{}
 	}
 	least := max(negligible*min(s.Longest, reference.Longest), math.SmallestNonzeroFloat32)
-	gap := Distance(s.Sketch, reference.Sketch)
+	gap := vec.Distance(s.Sketch, reference.Sketch)
 	distance, tolerance := gap/max(length, theirs, least), toleranceOf(s, reference)
 
 	f := Finding{Outcome: Differs, Distance: min(gap/max(theirs, least), maxDistance)}
@@ -148,7 +150,7 @@ func toleranceOf(a, b *Sample) float64 {
 	// The optimizers of unlike devices round the weights differently too.
 	drift := 0.0
 	if length := Length(a.Weights); length > 0 && len(a.Weights) == len(b.Weights) {
-		drift = Distance(a.Weights, b.Weights) / length
+		drift = vec.Distance(a.Weights, b.Weights) / length
 	}
 	rounding := a.Rounding * max(drift/max(a.Precision, SinglePrecision), 1)
 	return max(floorOf(a, b), roundingMargin*rounding)

@@ -10,9 +10,9 @@ package audit
 
 import (
 	"math"
-	"slices"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Sizes of a Sample.
@@ -61,21 +61,17 @@ func SketchOf(gradient []float32) []float32 {
 		code := seed.Derive(uint64(i)) % (2 * SketchSize)
 		sketch[code/2] += float32(float32(2*int(code%2)-1) * gradient[i])
 	}
-	if slices.ContainsFunc(sketch, func(v float32) bool { return !(math.Abs(float64(v)) <= math.MaxFloat32) }) {
+	if !vec.Finite(sketch) {
 		return nil
 	}
 	return sketch
 }
 
-// Length returns the Euclidean length of some values.
-func Length(values []float32) float64 { return Distance(values, make([]float32, len(values))) }
-
-// Distance returns the Euclidean distance of two lists of one length. It cannot overflow.
-func Distance(a, b []float32) float64 {
+// Length returns the Euclidean length of some values. It cannot overflow.
+func Length(values []float32) float64 {
 	var sum float64
-	for i := range a {
-		gap := float64(a[i]) - float64(b[i])
-		sum += float64(gap * gap)
+	for _, v := range values {
+		sum += float64(float64(v) * float64(v))
 	}
 	return math.Sqrt(sum)
 }

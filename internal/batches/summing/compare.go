@@ -70,6 +70,6 @@ func (p *Probe) differs(other *Probe) bool {
 	if len(p.Weights) != len(other.Weights) {
 		return true
 	}
-	length := vec.Distance(p.Weights, make([]float32, len(p.Weights)))
+	length := audit.Length(p.Weights)
 	return vec.Distance(p.Weights, other.Weights) > max(p.Tolerance, other.Tolerance)*length
 }

@@ -120,7 +120,7 @@ func (r *Replica) Audit(scope Scope) Sample {
 	}
 	if r.measures(scope) && length > 0 {
 		if again, _ := pass(); again != nil {
-			r.rounding = max(audit.Distance(sketch, again)/length, audit.SinglePrecision)
+			r.rounding = max(vec.Distance(sketch, again)/length, audit.SinglePrecision)
 		}
 	}
 	r.longest = max(r.longest, length)

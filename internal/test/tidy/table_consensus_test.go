@@ -37,7 +37,7 @@ var consensusRules = map[string]importRule{
 		why:  "the store knows where parameters are, and nothing of peers or time",
 		pure: true,
 	},
-	"internal/batches/audit":    {pure: true, may: []string{"internal/seed"}, why: "a comparison knows no peers"},
+	"internal/batches/audit":    {pure: true, may: []string{"vec", "internal/seed"}, why: "a comparison knows no peers"},
 	"internal/batches/gradient": {pure: true, may: []string{"vec", "internal/floats"}, why: "a code knows no peers"},
 	"internal/batches/stepcost": {
 		pure: true,

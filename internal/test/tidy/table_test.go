@@ -196,7 +196,7 @@ var baseRules = map[string]importRule{
 		why: "an invitation is decoded without a network or a file, so that it can be fuzzed",
 	},
 	"cmd/starling/internal/verification": {
-		may: []string{"internal/batches/audit"},
+		may: []string{"internal/batches/audit", "vec"},
 		why: "it only compares the records that scripts print",
 	},
 	"cmd/starling/internal/tensorboard": {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/internal/batches/audit"
+	"github.com/starling-ml/starling/vec"
 )
 
 // A Report is the result for the user.
@@ -61,7 +62,7 @@ func differenceOf(alone, shared Record, sketchOf func(Gradient) []float32) (d di
 			continue
 		}
 		if lone := sketchOf(alone.Gradients[i]); audit.Length(lone) > 0 {
-			d.distance = max(d.distance, audit.Distance(lone, sketch)/audit.Length(lone))
+			d.distance = max(d.distance, vec.Distance(lone, sketch)/audit.Length(lone))
 			lengths = append(lengths, audit.Length(sketch)/audit.Length(lone))
 		}
 	}
