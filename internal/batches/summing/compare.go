@@ -32,6 +32,9 @@ func (m *Machine) commonLayout() (layout protocol.Layout, obstacle string) {
 			return layout, fmt.Sprintf("the loop ends at step %d at one peer, and at %d at another", own.Total, l.Offer.Total)
 		case own.Scales && l.Offer.Audits == "":
 			return layout, "another peer sums its gradients with their loss scale; upgrade starling there"
+		case l.Offer.Calls != own.Calls:
+			return layout, "one peer divides the calls of the model, and another its batches; give all the same release of " +
+				"starling and the same options"
 		case l.Offer.Shape != own.Shape || l.Offer.Parts() != own.Parts():
 			return layout, "the peers' scripts train different tensors, or read their batches in different ways"
 		}

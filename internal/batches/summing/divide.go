@@ -105,6 +105,12 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 			a.helpers = append(a.helpers, l.id)
 		}
 	}
+	if m.self.Offer.Calls {
+		a.cuts = nil
+		for _, t := range a.tasks {
+			a.cuts = append(a.cuts, t.Task)
+		}
+	}
 	for i, l := range busy {
 		if c.Sums[len(takers)+i] {
 			a.helpers = append(a.helpers, l.id)
@@ -125,7 +131,8 @@ func (m *Machine) assignWhole(workers []*link) {
 // repair gives a further range to some peers, so that the last one finishes as early as possible.
 func (m *Machine) repair(r Range, takers []*link, pending []Task) {
 	unit, parts := m.round.agenda.unit, float64(m.self.Offer.Parts())
-	if r.Count%unit != 0 { // an earlier leader had another
+	hadOtherUnit := r.Count%unit != 0       // at an earlier leader
+	if hadOtherUnit || m.self.Offer.Calls { // other pieces of a call would have other dropout than the script has seen
 		unit = r.Count
 	}
 	known := filter(takers, func(l *link) bool { return !l.Standing.IsNew() && !l.Standing.IsDoubted() })

@@ -35,6 +35,8 @@ func Write(w io.Writer, m Message) error {
 		e.Answer = &m
 	case Copy:
 		e.Copy = &m
+	case Output:
+		e.Output = &m
 	}
 	head, err := e.appendTo(make([]byte, headerSize, usualChunkHead))
 	if err != nil {
@@ -94,6 +96,9 @@ func (e envelope) open(payloadSize int, alloc func(int) []byte) Message {
 	case e.Copy != nil:
 		e.Copy.Data = make([]byte, payloadSize)
 		return *e.Copy
+	case e.Output != nil:
+		e.Output.Data = make([]byte, payloadSize)
+		return *e.Output
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ type envelope struct {
 	Ask    *Ask    `json:",omitempty"`
 	Answer *Answer `json:",omitempty"`
 	Copy   *Copy   `json:",omitempty"`
+	Output *Output `json:",omitempty"`
 }
 
 // usualChunkHead is enough bytes for all that precedes the values of a chunk.

@@ -190,6 +190,8 @@ type Instruction struct {
 	// Calls replaces Task if it is set, and has the rows of each forward pass. With Trims, those drop their padding.
 	Calls [][]int `json:"calls,omitempty"`
 	Trims bool    `json:"trims,omitempty"`
+	// Cuts says who computes which rows, if the trainer has Offer.Calls. It is empty if that is unknown.
+	Cuts []Cut `json:"cuts,omitempty"`
 
 	Shape gradient.Shape `json:"-"` // of that vector
 	Sum   [][]byte       `json:"-"` // in consecutive chunks
@@ -206,6 +208,7 @@ func (Begin) event()    {}
 func (Sample) event()   {}
 func (Part) event()     {}
 func (Submit) event()   {}
+func (Exchange) event() {}
 func (Give) event()     {}
 func (Detach) event()   {}
 func (Hurry) event()    {}
@@ -214,3 +217,4 @@ func (Send) effect()        {}
 func (Disconnect) effect()  {}
 func (Notice) effect()      {}
 func (Instruction) effect() {}
+func (Outputs) effect()     {}

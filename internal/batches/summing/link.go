@@ -25,6 +25,7 @@ type link struct {
 	filled   bool         // it has been sent fillers
 
 	inbox     map[Key]gradient.Vector // chunks of this round and the next
+	outputs   outputs
 	meter     meter
 	movedAt   protocol.Time // when its Head last changed
 	asked     Head          // in the last Ask
@@ -43,6 +44,7 @@ const (
 func newLink(name protocol.Peer) *link {
 	return &link{
 		name: name, id: ID(seed.Derive(0, string(name))), offered: map[Key]bool{}, inbox: map[Key]gradient.Vector{},
+		outputs: outputs{complete: map[CallID][]byte{}},
 	}
 }
 
@@ -137,6 +139,8 @@ func (m *Machine) receive(e Received) {
 	case Copy:
 		m.timeArrival(l, len(message.Data), !message.Last)
 		m.receiveCopy(l, message)
+	case Output:
+		l.outputs.receive(message)
 	}
 }
 

@@ -10,6 +10,8 @@
 // correct run, so when they meet, the peers of the shorter one copy the state of the other (copy.go, give.go). So does
 // a joining peer. The others wait for a peer that copies a large state (hold.go).
 //
+// Trainers that divide the calls of a model also exchange the outputs of those (outputs.go).
+//
 // The trainers now and then repeat one piece of work, and one that computes something else stops counting (audits.go,
 // standing.go).
 //
@@ -92,6 +94,7 @@ func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
 		m.listen()
 		m.advance()
 	}
+	m.answerExchange()
 	for _, l := range m.links {
 		m.flush(l)
 		m.wake = min(m.wake, l.repeatAt(), m.checkAt(l))
@@ -120,6 +123,8 @@ func (m *Machine) dispatch(ev Event) {
 		m.handlePart(e)
 	case Submit:
 		m.handleSubmit(e)
+	case Exchange:
+		m.handleExchange(e)
 	case Give:
 		m.handleGive(e)
 	case Detach:

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
-// Message is sent from one peer to another. It is one of Status, Chunk, Filler, Ask, Answer and Copy.
+// Message is sent from one peer to another. It is one of Status, Chunk, Filler, Ask, Answer, Copy and Output.
 type Message interface{ valid() bool }
 
 // Limits of a message.
@@ -64,6 +64,8 @@ type Offer struct {
 	Eager        bool   `json:"eager,omitempty"`   // its loop needs a task in every step
 	Repeats      bool   `json:"repeats,omitempty"` // it can take several tasks in a step
 	NoGain       bool   `json:"no_gain,omitempty"` // whole batches would save no time
+	// Calls says that its script sees the whole batch, and that it divides the calls of the model; see Exchange.
+	Calls bool `json:"calls,omitempty"`
 	// Processor is the same at trainers that compute on the CPU of one machine, and 0 at any other.
 	Processor uint64 `json:"processor,omitempty"`
 	// These describe a loop that is given only its rows of a batch, and cannot get the others later.
@@ -132,6 +134,7 @@ type Plan struct {
 	Unit     int           // the parts in the smallest task
 	Order    []int         `json:",omitempty"` // of the parts, to which the ranges refer; empty for that of the batch
 	Tasks    []Task        // those of backups overlap others
+	Cuts     []Task        `json:",omitempty"` // the first division, if the trainers have Offer.Calls
 	Terms    []Task        // whose gradients are added, in this order; empty while that is undecided
 	Members  []ID          // who is sent the sum
 	Editions []uint64      // of the members' gradients
@@ -147,7 +150,8 @@ func (p *Plan) equal(other *Plan) bool {
 	return other != nil && p.Unit == other.Unit && slices.Equal(p.Tasks, other.Tasks) &&
 		slices.Equal(p.Terms, other.Terms) && slices.Equal(p.Members, other.Members) && p.Bits == other.Bits &&
 		slices.Equal(p.Order, other.Order) && slices.Equal(p.Editions, other.Editions) &&
-		slices.Equal(p.Exempt, other.Exempt) && slices.Equal(p.Helpers, other.Helpers) && p.Audit == other.Audit
+		slices.Equal(p.Exempt, other.Exempt) && slices.Equal(p.Helpers, other.Helpers) && p.Audit == other.Audit &&
+		slices.Equal(p.Cuts, other.Cuts)
 }
 
 func (p *Plan) within(parts int) bool {
@@ -161,7 +165,7 @@ func (p *Plan) within(parts int) bool {
 		!slices.ContainsFunc(p.Tasks, outside) && !slices.ContainsFunc(p.Terms, outside) && isOrder &&
 		len(p.Order) <= stepcost.MaxSizedRows && len(p.Editions) == len(p.Members) &&
 		len(p.Exempt)+len(p.Helpers) <= MaxPeers && p.Bits.Valid() && p.Solo.valid() && p.Audit >= NoAudit &&
-		p.Audit <= AuditAll
+		p.Audit <= AuditAll && len(p.Cuts) <= MaxPeers && !slices.ContainsFunc(p.Cuts, outside)
 }
 
 // Entry describes a sum in the log.
@@ -395,7 +399,7 @@ func (c Copy) valid() bool { return c.Head.valid() && c.Head.Chain != 0 }
 // IsBulk reports whether the driver answers a message with Sent.
 func IsBulk(m Message) bool { return PayloadSize(m) > 0 }
 
-// PayloadSize returns the bytes of a gradient or state in a message.
+// PayloadSize returns the bytes of a gradient, state or output in a message.
 func PayloadSize(m Message) int { return len(Payload(m)) }
 
 // Payload returns those bytes.
@@ -406,6 +410,8 @@ func Payload(m Message) []byte {
 	case Filler:
 		return m.Data
 	case Copy:
+		return m.Data
+	case Output:
 		return m.Data
 	}
 	return nil

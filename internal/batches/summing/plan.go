@@ -17,6 +17,7 @@ type agenda struct {
 	bits       gradient.Bits
 	exempt     []ID
 	helpers    []ID
+	cuts       []Task // see Plan
 	tasks      []assignment
 	terms      []Task
 	closing    bool // see Plan
@@ -79,7 +80,7 @@ func (m *Machine) plan(members []*link) *Plan {
 	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0
 	p := &Plan{
 		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
-		Closing: a.closing, Audit: a.audit,
+		Closing: a.closing, Audit: a.audit, Cuts: a.cuts,
 	}
 	for _, t := range a.tasks {
 		isOpen := slices.Contains(s.pending, t.Task) || slices.Contains(s.late, t.Task)
@@ -108,6 +109,7 @@ func (m *Machine) newAgenda(members []*link) *agenda {
 	}
 	if m.self.At == m.self.Head {
 		a.order = m.trainer.order
+		a.cuts = m.trainer.cuts
 	}
 	for _, l := range members {
 		if l.At == m.self.Head && l.Phase == Working && l.Order == orderID(a.order) {

@@ -88,12 +88,16 @@ func (m *Machine) beginTask(task Range, p *Plan) {
 		s.Edition++
 	}
 	t.order = p.Order
+	if s.Results == nil {
+		t.cuts = p.Cuts
+	}
 	s.Order = orderID(p.Order)
 	s.Phase = Working
 	s.Doing = task
 
 	i := Instruction{Action: Train, Task: task, Bits: max(p.Bits, s.minBits()), Shape: s.Offer.Shape}
 	i.Closing = p.Closing
+	i.Cuts = m.cutsOf(p.Cuts)
 	i.Spare = !slices.Contains(p.Tasks, Task{Peer: s.id, Range: task})
 	i.Audit = m.auditFor(p, i.Spare)
 	batch, grain := m.batchOf(s), s.Offer.Parts()/s.Offer.MicroBatches

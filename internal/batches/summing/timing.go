@@ -45,7 +45,7 @@ const (
 )
 
 func (t *timing) beginStep(now protocol.Time, b Begin) {
-	besidesWork := min(t.overhead+now.Sub(t.instructed), maxTime)
+	besidesWork := min(max(t.overhead+now.Sub(t.instructed), 0), maxTime)
 	coding := min(max(b.Copies, 0), besidesWork)
 	t.fixed = push(t.fixed, besidesWork-coding, timeWindow)
 	t.coding = push(t.coding, coding, timeWindow)

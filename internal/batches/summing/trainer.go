@@ -14,6 +14,8 @@ type trainer struct {
 	clock     uint64 // see Begin
 	gradients map[Range]*draft
 	order     []int         // to which their ranges refer
+	cuts      []Task        // of the plan of its first task in this step
+	exchange  *exchange     // for which it waits, or nil
 	applied   gradient.Bits // the code of its last sum
 	hasLoaded bool          // its last instruction was Load
 	gives     bool          // its last instruction has asked for its state, of which some has yet to come
@@ -28,6 +30,7 @@ type trainer struct {
 
 func (m *Machine) handleBegin(b Begin) {
 	s, t := m.self, &m.trainer
+	m.dropOutputs(b.Step)
 	if m.continuesSolo(b) { // its status stays the same
 		t.asks = true
 		return
@@ -104,6 +107,7 @@ func (m *Machine) endStep(at Head) {
 	s.Spent = false
 	s.Order = 0
 	m.trainer.order = nil
+	m.trainer.cuts = nil
 	m.trainer.checks.isAudited = false
 	m.trainer.gradients = map[Range]*draft{}
 }
@@ -215,6 +219,7 @@ func (m *Machine) apply(r record) {
 	m.instruct(Instruction{
 		Action: Apply, Head: r.head(), Give: m.prepareGive(r), Closing: r.Plan.Closing,
 		Bits: r.Plan.Bits, Shape: m.self.Offer.Shape, Sum: r.sum, Record: new(m.trainer.checks.record), Overflow: overflow,
+		Cuts: m.cutsOf(r.Plan.Cuts),
 	})
 }
 

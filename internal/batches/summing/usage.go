@@ -15,7 +15,7 @@ type Usage struct {
 	Batches float64 // its portions of them
 
 	Computing  protocol.Duration // including its loader and optimizer
-	Waiting    protocol.Duration // for the gradients of other peers
+	Waiting    protocol.Duration // for the gradients and outputs of other peers
 	Exchanging protocol.Duration // as far as that has not overlapped with either
 }
 
@@ -85,6 +85,8 @@ func (m *Machine) Report() Report {
 func (m *Machine) account(elapsed protocol.Duration) {
 	switch s, u := m.self, &m.trainer.usage; {
 	case elapsed <= 0 || s.At.Chain == 0 || s.Phase == Absent:
+	case m.trainer.exchange != nil:
+		u.Waiting += elapsed
 	case s.Phase != Waiting:
 		u.Computing += elapsed
 	case m.awaitsGradient():

@@ -3,7 +3,7 @@
 //
 // A script (script.go) writes its gradient to shared memory (region.go), a slot at a time. The agent codes that into
 // chunks (upload.go), whose buffers it recycles (pool.go), and passes the sum back in the same way (download.go).
-// The state of a trainer passes through the socket (state.go).
+// The state of a trainer passes through the socket (state.go), and so do the outputs of its calls (outputs.go).
 package sums
 
 import (
@@ -44,8 +44,9 @@ type Hub struct {
 	peers      []protocol.Peer // in the view
 	links      map[protocol.Peer]*link
 	dialling   map[protocol.Peer]bool
-	trainer    *Conversation // or nil
-	stateBytes int64         // see releaseState
+	trainer    *Conversation        // or nil
+	outputs    chan summing.Outputs // for the answer to an Exchange, or nil
+	stateBytes int64                // see releaseState
 }
 
 // New returns a hub without neighbours.
@@ -131,6 +132,9 @@ func (h *Hub) step(ev summing.Event) {
 			delete(h.links, e.Peer)
 		case summing.Instruction:
 			h.trainer.instruct(e)
+		case summing.Outputs:
+			h.outputs <- e
+			h.outputs = nil
 		case summing.Notice:
 			if h.Notify != nil {
 				go h.Notify(e) // a terminal may block

@@ -23,7 +23,8 @@ type request struct {
 	summing.Part
 	summing.Submit
 
-	Sample *audit.Sample `json:"sample"`
+	Sample *audit.Sample     `json:"sample"`
+	Call   *summing.Exchange `json:"call"`
 
 	Memory *passage `json:"memory"` // in the first begin
 	Pieces bool     `json:"pieces"` // likewise: the script reads a state while that arrives
@@ -54,10 +55,17 @@ type script struct {
 
 // ServeScript holds a conversation until the connection ends. The caller must then close that.
 func (h *Hub) ServeScript(in io.Reader, out io.Writer) error {
-	s := &script{Conversation: h.Attach(), folder: h.Memory, in: in, out: out, credit: make(chan struct{}, slots)}
+	s := &script{folder: h.Memory, in: in, out: out, credit: make(chan struct{}, slots)}
 	r, blob, err := s.read()
+	if err != nil {
+		return err
+	}
+	if r.Kind == "outputs" {
+		return s.serveOutputs(h, r, blob)
+	}
+	s.Conversation = h.Attach()
 	s.takesPieces = r.Pieces
-	if err == nil && r.Memory != nil {
+	if r.Memory != nil {
 		err = s.share(*r.Memory)
 	}
 	ended := make(chan struct{})
@@ -107,6 +115,10 @@ func (s *script) handle(r request, blob uint64) error {
 	case r.Kind == "give" && blob > 0 && blob <= uint64(summing.MaxState(size)):
 		return s.handleGive(int(blob))
 	}
+	return outsideLimits(r, blob)
+}
+
+func outsideLimits(r request, blob uint64) error {
 	return fmt.Errorf("%w: %.20q with a blob of %d bytes is outside the limits", ErrRequest, r.Kind, blob)
 }
 
