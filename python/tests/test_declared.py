@@ -12,12 +12,14 @@ import starling
 import torch
 from clocked import always, clocked
 from starling._auto import command
+from starling._calls.loop import Loop as CallsLoop
 from starling._declared import steps
 from starling._declared.course import Course
 from starling._declared.loop import Loop, scaler_class
 from starling._declared.models import Calls
 from starling._declared.passes import Pass, portion_of, whole
 from starling._hooks import fetching, gradients
+from starling._summing import turns
 from starling._summing.step import SharedStep
 from torch import nn
 from torch.utils.data import DataLoader, dataloader
@@ -41,7 +43,7 @@ def install(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("time.sleep", lambda _: None)
     monkeypatch.setattr(steps, "TIMED_STEPS", 0)
-    loop = Loop(is_sum=False)
+    loop = Loop(is_sum=False, calls=CallsLoop())  # that follows no optimizer, and so divides nothing
     yield loop.install
     loop._calls.close()
     gradients.release()
@@ -69,8 +71,8 @@ def test_a_peer_that_gets_all_rows_has_the_lone_result(install, tmp_path, monkey
 def test_short_steps_have_a_common_turn_until_the_end_of_their_epoch(install, tmp_path, monkeypatch, answer):
     expected = run_script("")
     install()
-    monkeypatch.setattr(steps, "MIN_INTERVAL", 1e6)
-    monkeypatch.setattr(steps, "MAX_INTERVAL", 1e6)
+    monkeypatch.setattr(turns, "MIN_INTERVAL", 1e6)
+    monkeypatch.setattr(turns, "MAX_INTERVAL", 1e6)
     with clocked(tmp_path, monkeypatch, tasks=lambda _: answer) as run:
         run.skips_turns = True
         result = run_script("")

@@ -39,6 +39,7 @@ ORDER = [
     "__init__",
     "_evaluation",
     "_auto",
+    "_calls",
     "_declared",
     "_frameworks",
     "_startup",

@@ -86,7 +86,9 @@ type Submit struct {
 	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
 	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
 	Whole   bool              `json:"whole"`   // its Work is that of all rows, whose gradient it has scaled
-	Batch   []float32         `json:"batch"`   // see audit.Sample.Data
+	// Lone is the Work that the whole step would have been, if the trainer has Offer.Calls.
+	Lone  protocol.Duration `json:"lone"`
+	Batch []float32         `json:"batch"` // see audit.Sample.Data
 }
 
 // Give delivers the state after a step whose instruction has asked for it. There is no answer. A driver may deliver a

@@ -187,6 +187,7 @@ func (m *Machine) handleSubmit(e Submit) {
 		d.load = s.trainer().RangeLoad(m.batchOf(s), 0, s.Offer.Parts())
 		d.isWhole = true
 	}
+	t.timing.addLone(e.Lone)
 	t.timing.endTask(m.now, timedTask{Load: d.load, work: r.Work, sending: d.span()}, d.isWhole, s.Offer)
 	s.Speed = t.timing.speed(s.Offer)
 	s.Results = new(append(slices.Clone(items(s.Results)), r))

@@ -18,6 +18,7 @@ type timing struct {
 	own       []protocol.Duration // likewise
 	whole     []timedTask         // of whole micro-batches
 	next      []timedTask         // the first tasks after the last of those; see slowdown
+	lone      []protocol.Duration // see Submit
 	callShare float64             // see stepcost.Trainer; 0: not measured
 
 	usual   float64 // see stepcost.Batch
@@ -78,6 +79,22 @@ func (t *timing) endTask(now protocol.Time, task timedTask, isWhole bool, o Offe
 	t.tasks = push(t.tasks, task, shapeWindow)
 	t.recent = min(t.recent+1, timeWindow)
 	t.fitCallShare(o)
+}
+
+func (t *timing) addLone(work protocol.Duration) {
+	if work > 0 {
+		t.lone = push(t.lone, min(work, maxTime), judgedSteps)
+	}
+}
+
+// meanWork is medianWork for a loop that divides calls. Its steps may differ widely, as those of a GAN's two models do.
+func (t *timing) meanWork(o Offer) protocol.Duration {
+	tasks := t.tasks[max(len(t.tasks)-judgedSteps, 0):]
+	var times []protocol.Duration
+	for _, task := range tasks {
+		times = append(times, t.workOf(task, t.callShare, o))
+	}
+	return mean(times)
 }
 
 // addWhole first converts the earlier tasks of whole micro-batches to the trainer's current speed.
@@ -172,6 +189,9 @@ func (t *timing) speed(o Offer) Speed {
 		s.Own = median(t.own)
 	}
 	switch {
+	case o.Calls:
+		s.Cost.Work = t.meanWork(o)
+		s.Whole = mean(t.lone)
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
 		s.Whole = s.Cost.Work
 	case len(t.whole) > 1:
@@ -185,6 +205,14 @@ func (t *timing) speed(o Offer) Speed {
 // push appends an item, and keeps only the last ones.
 func push[T any](items []T, item T, window int) []T {
 	return append(items[max(len(items)+1-window, 0):], item)
+}
+
+// mean returns 0 for no times.
+func mean(times []protocol.Duration) (sum protocol.Duration) {
+	for _, time := range times {
+		sum += time
+	}
+	return sum / protocol.Duration(max(len(times), 1))
 }
 
 // median returns the lower median, or 0.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
@@ -14,12 +15,13 @@ import (
 
 // verdict is one peer's experience with sharing. The obstacle of any peer stops all.
 type verdict struct {
-	slow    uint16 // a bit for each of the last steps that it has led, set if it saved too little time
-	judged  int    // steps, in this try
-	farOff  int    // the last of those, as far as each was slower than farSlowness
-	absence int    // see countAbsence
-	drifts  int    // that have followed each other within maxRecords steps
-	drifted uint64 // the step of the last one
+	slow    uint16              // a bit for each of the last steps that it has led, set if it saved too little time
+	judged  int                 // steps, in this try
+	farOff  int                 // the last of those, as far as each was slower than farSlowness
+	rounds  []protocol.Duration // see meanRound
+	absence int                 // see countAbsence
+	drifts  int                 // that have followed each other within maxRecords steps
+	drifted uint64              // the step of the last one
 
 	why      string        // the obstacle
 	until    protocol.Time // of the next try
@@ -129,11 +131,15 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	took := float64(m.usualTime(p)) / float64(whole)
 	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
-	isSlower := took > maxSlowness
+	isSlower, isFarOff := took > maxSlowness, took > farSlowness
+	if offer.Calls { // its short steps may lose less than its long ones save
+		isSlower = m.meanRound(whole) > whole.Times(maxSlowness) && isSlower
+		isFarOff = isFarOff && whole.Times(took) > whole+minDelay
+	}
 	// Pays expects nothing of the gain if one peer trains most rows. Equal peers do that only if calls are costly.
 	areEqual := m.combinedSpeed() > equalSpeed*float64(len(p.Members))
 	prefersGain := len(p.Members) > 1 && m.gainMayPay() && (!pays || isSlower && areEqual)
-	v.count(prefersGain || isSlower, took > farSlowness)
+	v.count(prefersGain || isSlower, isFarOff)
 	switch prefersSolo := !prefersGain && m.canTrainAlone(); {
 	case prefersSolo && (v.isMostlySlow() || v.beginsFarOff()):
 		m.self.WantsSolo = fmt.Sprintf("a shared step took %s, and one machine needs %s",
@@ -141,6 +147,14 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	case v.isMostlySlow() && (prefersGain || !pays):
 		m.pause("a shared step was not much shorter than a whole one")
 	}
+}
+
+// meanRound adds the current round to the last ones, and returns their mean time. A round with an evaluation counts only
+// as one that is late.
+func (m *Machine) meanRound(whole protocol.Duration) protocol.Duration {
+	longest := slices.Max(append([]protocol.Duration{whole}, m.trainer.timing.lone...))
+	m.verdict.rounds = push(m.verdict.rounds, min(m.now.Sub(m.round.opened), lateFactor*longest), judgedSteps)
+	return mean(m.verdict.rounds)
 }
 
 func (v *verdict) count(isSlow, isFarOff bool) {

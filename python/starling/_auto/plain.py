@@ -47,16 +47,21 @@ def _create(original: Callable[..., None], optimizer: Any, *args: Any, **options
 
 
 def _report(optimizer: Any) -> None:
-    calls = list(source.stack(libraries=False))
-    edits = "\n".join(_edits(optimizer, calls))
-    if _may_attach_later(calls):
+    if may_attach_later():
         advice = "If it is the main training, add --loss mean or --loss sum to starling run, or change these lines"
-        log.warning("this loop trains alone on each host. %s:\n%s", advice, edits)
+        log.warning("this loop trains alone on each host. %s:\n%s", advice, edits(optimizer))
     else:
-        refuse(f"this loop would train alone on each host. {DECLARE} Or change these lines:\n{edits}")
+        refuse(f"this loop would train alone on each host. {DECLARE} Or change these lines:\n{edits(optimizer)}")
 
 
-def _may_attach_later(calls: list[source.Call]) -> bool:
+def edits(optimizer: Any) -> str:
+    """Return the lines with which the calling loop would join the run."""
+    return "\n".join(_edits(optimizer, list(source.stack(libraries=False))))
+
+
+def may_attach_later() -> bool:
+    """Report whether the calling loop may only precede a trainer, or be a part of one."""
+    calls = source.stack(libraries=False)
     text = command.text()
     has_trainer = re.search(r"transformers|\btrl\b|lightning|keras", text) and re.search(
         r"Trainer\b|CLI\(|\.fit\(", text

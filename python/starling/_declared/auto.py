@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from .._auto import command
+from .._calls import auto as calls
 from .._session import verification
 
 
@@ -17,4 +18,4 @@ def attach(package: Any) -> None:
     if command.LOSS:
         from .loop import Loop
 
-        Loop(is_sum=command.LOSS == "sum").install()
+        Loop(is_sum=command.LOSS == "sum", calls=calls.loop()).install()

@@ -17,10 +17,8 @@ import torch
 
 from .._clock.overhead import overhead
 from .._hooks.fetching import Draw, Guess
-from .._refusal import refuse
 from .._session import verification
 from .._session.generators import global_states
-from . import refusals
 from .order import Order
 from .passes import MAX_AHEAD, UNCUT, Pass, Portion, Start, whole
 from .skips import Skips
@@ -42,6 +40,7 @@ class Batches:
         self._evaluated: weakref.WeakSet[Any] = weakref.WeakSet()  # those of them that it also reads without training
         self._asked: list[Pass] = []  # for a batch, since the last backward pass
         self._steps: Steps | None = None  # at the last batch that may have been for training
+        self._asked_at = 0  # see time_since_asked
         self._cut = UNCUT  # of the last batch for training
         self._first_divided: Callable[[], Any] | None = None  # returns a tensor of that batch while it exists
 
@@ -60,10 +59,13 @@ class Batches:
             self._steps = joined
             if this not in self._asked:
                 self._asked.append(this)
+        self._asked_at = overhead.script_time()
         try:
             drawn = draw(self.order.is_repeatable and not verification.compares())
         except StopIteration:
             return self._end(this, steps)
+        if this.loader.num_workers:
+            self._asked_at = overhead.script_time()
         portion = whole(drawn.size)
         if steps and drawn.size and drawn.has_samples:
             with overhead:
@@ -128,14 +130,20 @@ class Batches:
         """Whether the script has asked for a batch since the last backward pass."""
         return bool(self._asked)
 
-    def confirm(self) -> None:
-        """Note that an optimizer has stepped. A backward pass alone may belong to an evaluation, as of robustness."""
+    def confirm(self) -> bool:
+        """Note that an optimizer has stepped, and report whether its thread has read the batch.
+
+        A backward pass alone may belong to an evaluation, as of robustness.
+        """
         if self.current is None or self.is_ambiguous:
-            return
+            return True
         self._thread = threading.get_ident()
-        if self.current.thread != self._thread:
-            refuse(refusals.THREAD)
         self._ahead.setdefault(self.current.loader, self.current.ahead)
+        return self.current.thread == self._thread
+
+    def time_since_asked(self) -> int:
+        """Return the script's time for the latest batch so far, without that of workers, who read all rows anyway."""
+        return overhead.script_time() - self._asked_at if self._asked_at else 0
 
     def _is_expected_to_train(self, this: Pass, steps: Steps) -> bool:
         if this.loader not in self._ahead:

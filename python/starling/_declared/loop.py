@@ -11,12 +11,15 @@ from typing import Any
 
 import torch
 
+from .._agent import board
 from .._auto import command
+from .._calls.joining import join as join_run
+from .._calls.loop import Loop as CallsLoop
 from .._clock.overhead import overhead
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around
 from .._refusal import refuse
-from .._session import verification
+from .._session import generators, verification
 from .._session.stopping import Stopped
 from .._summing import ranks
 from .._summing.replica import parameters_of
@@ -31,18 +34,23 @@ from .steps import Steps
 log = logging.getLogger("starling")
 
 MAX_STEPS_ON_FIRST_BATCH = 32  # the critic of a GAN takes several
+PASSES = 3  # the time of a forward and a backward pass, in that of the first
+LEAST_OUTSIDE = 10_000_000  # nanoseconds; in a first step, a shorter time is that of warming up
 FEWER_ROWS = "starling: with --loss, a batch has only this peer's rows, so the loop must accept any number of them"
 
 
 class Loop:
     """The training loop of one process."""
 
-    def __init__(self, is_sum: bool, may_attach: Callable[[], bool] = command.may_attach) -> None:
+    def __init__(self, is_sum: bool, calls: CallsLoop) -> None:
+        """calls takes over if it can divide the model's calls, unless most of a step is spent outside them."""
         self._is_sum = is_sum
-        self._may_attach = may_attach
+        self._rival = calls
+        calls.defers = True
+        self._outside: int | None = None  # the nanoseconds of its first batch outside the model, until its backward pass
         self._batches = Batches(overhead.of(self._before_batch))
         self._calls = Calls()
-        self._doubts = Doubts()
+        self._doubts = Doubts(self._give_up)
         self._engines = Engines(self._sum)
         self._optimizers: list[weakref.ref[Any]] = []  # that have stepped
         self._steps: Steps | None = None  # while it takes part in the run
@@ -62,7 +70,7 @@ class Loop:
         gradients.release()
 
     def _applies(self) -> bool:
-        return not self._is_aside and not fetching.is_worker() and self._may_attach()
+        return not self._is_aside and not fetching.is_worker() and command.may_attach()
 
     # Loaders.
 
@@ -72,8 +80,10 @@ class Loop:
     def _before_batch(self) -> Steps | None:
         if self._is_aside:
             return None
-        if self._steps is None and self._batches.has_trained and self._is_patched:
+        if self._steps is None and self._batches.has_trained and self._is_patched and not self._rival.is_undecided:
             self._join()
+        if self._is_aside:
+            return None
         if self._steps is None:
             if not self._optimizers and self._calls.has_moved():
                 self._doubts.note(refusals.NO_OPTIMIZER, True)
@@ -90,13 +100,15 @@ class Loop:
         return original(scaler, *args, **options)
 
     def _before_backward(self, loss: Any) -> None:
-        if not self._applies() or self._is_summing:
+        if not self._applies() or self._is_summing or gradients.are_unwatched():
             return
         self._is_in_backward = True
+        if self._outside is None:
+            self._outside = self._batches.time_since_asked() - self._rival.observed
         if self._passes_in_step is not None:
             self._passes_in_step += 1
             if self._passes_in_step > 1:
-                refuse(refusals.CLOSURE)
+                self._give_up(refusals.CLOSURE)
         is_fresh = self._batches.is_fresh
         portion = self._batches.differentiate()
         if is_fresh:
@@ -110,6 +122,8 @@ class Loop:
             steps.before_backward(portion, loss, is_loss=getattr(loss, "numel", int)() == 1 and not is_scaled)
 
     def _after_backward(self) -> None:
+        if gradients.are_unwatched():
+            return
         self._is_in_backward = False
         steps = self._steps
         if not self._optimizers:
@@ -154,7 +168,7 @@ class Loop:
         if not self._applies():
             return True
         if self._is_in_backward:
-            refuse(refusals.IN_BACKWARD)
+            self._give_up(refusals.IN_BACKWARD)
         if optimizer not in self._stepping():
             self._optimizers.append(weakref.ref(optimizer))
         self._passes_in_step = 0
@@ -184,7 +198,8 @@ class Loop:
         if self._passes_in_step is None:  # it has wrapped another optimizer
             return
         self._passes_in_step = None
-        self._batches.confirm()
+        if not self._batches.confirm():
+            self._give_up(refusals.THREAD)
         if self._steps is None and not self._is_aside and optimizer is self._stepping()[0]:
             this = self._batches.current
             has_batch = self._is_patched and this is not None and not this.has_ended
@@ -199,16 +214,36 @@ class Loop:
             return
         engine = self._engines.current
         trained = [p for each in self._stepping() for p in parameters_of(each) if p.requires_grad]
-        model = engine.module if engine else self._calls.model_of(trained)
+        may_yield = self._rival.can_divide and engine is None
+        model = engine.module if engine else self._rival.model() if may_yield else self._calls.model_of(trained)
+        if why := joining.obstacle_of(model, this.start):
+            self._give_up(why)
+            return
         optimizers = (lambda: [engine.optimizer]) if engine else self._stepping
         self._calls.close()
         self._is_aside = True  # the signature of the data may need a loader
+        with generators.in_common():
+            mesh = join_run(model, self._rival.optimizers() if may_yield else optimizers(), joining.LOOP)
+        is_outside = (self._outside or 0) > max(PASSES * self._rival.observed, LEAST_OUTSIDE)
+        if may_yield and board.agree("divides calls", not is_outside) is True:
+            self._rival.begin(mesh)
+            return
+        self._rival.end()
+        mesh.session.generators.take_over()
         self._batches.order.begin(this.start)
-        self._steps = steps = joining.join(model, engine, optimizers, this.start, self._is_sum)
+        self._steps = steps = joining.begin(mesh, model, engine, optimizers, this.start, self._is_sum)
         self._is_aside = False
         steps.sharing.describe = lambda _: self._batches.order.describe()
         steps.sharing.holds = self._batches.holds
         atexit.register(self._finish, steps)
+
+    def _give_up(self, why: str) -> None:
+        """Leave the loop to the division of its calls, or else end the script."""
+        if not self._rival.can_divide:
+            refuse(why)
+        self._calls.close()
+        self._is_aside = True
+        self._rival.defers = False
 
     def _leave(self, steps: Steps) -> None:
         """End the run, and leave the rest of the script as it is."""

@@ -7,7 +7,9 @@ from typing import Any
 import torch
 from torch import nn
 
+from .._calls import joining
 from .._checks.watch import sample, sampled
+from .._hooks.calls import is_compiling
 
 
 class Calls:
@@ -21,8 +23,7 @@ class Calls:
     def open(self) -> None:
         """Begin to record, unless that has begun."""
         if self._hook is None:
-            record = torch.compiler.disable(self._record) if hasattr(torch, "compiler") else self._record
-            self._hook = nn.modules.module.register_module_forward_pre_hook(record)
+            self._hook = nn.modules.module.register_module_forward_pre_hook(self._record)
 
     def close(self) -> None:
         """Forget the modules."""
@@ -33,7 +34,8 @@ class Calls:
         self._marked = []
 
     def _record(self, module: nn.Module, _: Any) -> None:
-        self._modules.setdefault(id(module), module)
+        if not is_compiling():
+            self._modules.setdefault(id(module), module)
 
     def mark(self) -> None:
         """Remember some values of the last parameter with a gradient in each module."""
@@ -47,13 +49,4 @@ class Calls:
 
     def model_of(self, parameters: list[Any]) -> nn.Module:
         """Return one module that has all of some parameters."""
-        left = {id(p): p for p in parameters}
-        parts: list[nn.Module] = []
-        for module in self._modules.values():
-            if [left.pop(id(p)) for p in module.parameters() if id(p) in left]:
-                parts.append(module)
-        if left:  # such as a temperature, or those of a module whose forward the script calls by name
-            parts.append(nn.ParameterList())
-            for i, p in enumerate(left.values()):
-                parts[-1].register_parameter(str(i), p)
-        return parts[0] if len(parts) == 1 else nn.ModuleList(parts)
+        return joining.model_of(self._modules.values(), parameters)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections import Counter
+from collections.abc import Callable
 
 from .._refusal import refuse
 
@@ -40,15 +41,10 @@ MASTERS = (
 DECLINED = "--loss needs peers that share batches: remove the cause that the warning above names, or leave --loss out"
 TWO_ENGINES = "--loss follows one optimizer of DeepSpeed, and this loop has a further one: use DDP or FSDP2 instead"
 NO_BOUNDARY = "DeepSpeed steps where --loss has not seen its accumulation end: let it count that, or use DDP or FSDP2"
-PRIVATE = "Opacus clips the gradient of each row, so it cannot be used with --loss: use starling.wrap"
 NO_SHARING = "--loss needs peers that share batches, which the run's settings rule out: leave out --set"
 OTHER_RANKS = (
     "this host has another number of processes than the first, so their batches differ: start one process, and add "
     "--peers gpus"
-)
-NO_JOINING = (
-    "a loop under --loss cannot skip to step {}, so it can neither join this run nor resume it: other peers train on "
-    "without this one; to begin anew, add --fresh, with the script's own option to resume if it has one"
 )
 
 
@@ -65,11 +61,12 @@ def refuse_at_exit(why: str) -> None:
 class Doubts:
     """Counts how often in a row each reason has held."""
 
-    def __init__(self) -> None:
+    def __init__(self, give_up: Callable[[str], None]) -> None:
+        self._give_up = give_up
         self.counts: Counter[str] = Counter()
 
     def note(self, why: str, holds: bool, patience: int = PATIENCE) -> None:
-        """End the script if a reason has held too often."""
+        """Give up if a reason has held too often."""
         self.counts[why] = self.counts[why] + 1 if holds else 0
         if self.counts[why] >= patience:
-            refuse(why)
+            self._give_up(why)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from statistics import fmean
 from typing import Any
@@ -17,14 +16,13 @@ from .._summing.batch import Batch, Layout, Piece
 from .._summing.instruction import Action
 from .._summing.sharing import Sharing
 from .._summing.step import SharedStep, Step
+from .._summing.turns import Turns
 from ..mesh import Mesh
 from .course import Course
 from .passes import Portion, portion_of, whole
 
 MAX_PARTS = 4096  # of a step; each needs a value in the vector
 TIMED_STEPS = 2  # the first shared ones keep their batches whole, and so show the time of one machine
-# Short steps have a common turn of the agent. It may take TURN_SHARE of their time, within these seconds.
-TURN_SHARE, MIN_INTERVAL, MAX_INTERVAL = 0.01, 0.1, 1.0
 
 
 class Steps:
@@ -52,11 +50,8 @@ class Steps:
         self._scale = GradientScale()
         self._deferred = 1.0  # see _weigh
         self._course = Course(optimizers)
-        self._number = 0
+        self._turns = Turns(mesh, self.sharing)
         self._timed_steps = 0 if verification.is_wanted() else TIMED_STEPS
-        self._unreported = 0  # steps since the last turn
-        self._was_shared = False  # the last complete step
-        self._turn_due = 0.0  # the time of the next
         self._step: Step | None = None
         self._piece = Piece(0, range(0), 1)  # of that step; it has no parts if the step does not need this peer
         self._shares: list[float] = []  # of the batches of its backward passes
@@ -84,7 +79,7 @@ class Steps:
             return
         # The script may still read its gradients, so a shared step must leave them alone.
         gradients = [] if self.sharing.stays_alone else self._take_gradients()
-        self._step = step = self.sharing.begin(Batch(self._layout, self._number, 0, 1))
+        self._step = step = self.sharing.begin(Batch(self._layout, self._turns.steps, 0, 1))
         self._add_gradients(gradients)
         (piece,) = step.task
         step.begin_work(piece)
@@ -97,7 +92,7 @@ class Steps:
         self.begin()
         self._course.count_batch()
         step = self._step
-        if not isinstance(step, SharedStep) or self._number < self._timed_steps or is_ahead and step.answer.closing:
+        if not isinstance(step, SharedStep) or self._turns.steps < self._timed_steps or is_ahead and step.answer.closing:
             return whole(size)
         if step.is_audited:
             return whole(size)
@@ -200,43 +195,28 @@ class Steps:
         self._earlier = []
         self.is_summed = True
         if self.reuses_batches and not ends_pass:  # the batch's next forward pass needs noise of its own
-            self.mesh.session.generators.seed(f"{self.mesh.peer} {self.mesh.rank} {self._number}")
+            self.mesh.session.generators.seed(f"{self.mesh.peer} {self.mesh.rank} {self._turns.steps}")
 
     def end_pass(self) -> None:
         """Give all peers the same random numbers, with which the script may shuffle its data."""
         if self._step is None:  # the script may go on to change its model
-            self._report()
+            self._turns.report()
         if self.reuses_batches:  # or else the last sum has done so
-            self.mesh.session.generators.seed(f"{self.mesh.seed} {self._number}")
+            self.mesh.session.generators.seed(f"{self.mesh.seed} {self._turns.steps}")
 
     def turn(self) -> None:
         """End a step that is complete. By now all optimizers have used its gradient."""
         if not self.is_summed:
             return
         is_shared = isinstance(self._step, SharedStep)
-        is_news, self._was_shared = is_shared != self._was_shared, is_shared
         self.is_summed = False
         self._step = None
-        self._number += 1
-        self._unreported += 1
-        if is_news or time.monotonic() >= self._turn_due or not self.sharing.skip_turn():
-            self._report()
+        self._turns.end_step(is_shared)
 
     def end(self) -> None:
         """Give the agent a turn for all complete steps."""
         self.turn()
-        if self._unreported:
-            self.sharing.drop_step()
-            self._report()
-
-    def _report(self) -> None:
-        steps, self._unreported = self._unreported, 0
-        if steps:
-            began = time.monotonic()
-            self.mesh.push(steps=steps)
-            self.mesh.pull()
-            now = time.monotonic()
-            self._turn_due = now + min(max((now - began) / TURN_SHARE, MIN_INTERVAL), MAX_INTERVAL)
+        self._turns.end_loop()
 
     def _take_gradients(self) -> list[Any]:
         gradients = [p.grad for p in self._parameters]

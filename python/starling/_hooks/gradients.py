@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import torch
@@ -14,6 +15,7 @@ USE = Hook(
 )
 
 _patched: list[Any] = []  # the classes that have the property
+_unwatched: list[None] = []  # has an item for each context of unwatched
 
 
 def before_use(parameters: Collection[int], call: Callable[[], None], classes: Collection[type] = ()) -> bool:
@@ -26,7 +28,7 @@ def before_use(parameters: Collection[int], call: Callable[[], None], classes: C
         stored: Any = vars(torch._C.TensorBase if hasattr(torch._C, "TensorBase") else torch._C._TensorBase)["grad"]
 
         def complete(parameter: Any) -> None:
-            if id(parameter) in parameters:
+            if id(parameter) in parameters and not _unwatched:
                 release()
                 call()
 
@@ -49,3 +51,18 @@ def release() -> None:
     """Undo before_use."""
     while _patched:
         del _patched.pop().grad
+
+
+@contextmanager
+def unwatched() -> Iterator[None]:
+    """Let Starling's own passes use gradients without the effect of before_use."""
+    _unwatched.append(None)
+    try:
+        yield
+    finally:
+        _unwatched.pop()
+
+
+def are_unwatched() -> bool:
+    """Report whether the caller is inside that context."""
+    return bool(_unwatched)

@@ -24,6 +24,18 @@ log = logging.getLogger("starling")
 
 SEEDS = "_starling_seeds"  # the module with which starling run has seeded the global generators
 
+_in_common: list[None] = []  # has an item for each context of in_common
+
+
+@contextmanager
+def in_common() -> Iterator[None]:
+    """Let the meshes that are created inside leave the script's random numbers alone, and so equal at all peers."""
+    _in_common.append(None)
+    try:
+        yield
+    finally:
+        _in_common.pop()
+
 
 def global_states(of_torch: bool = True) -> list[Any]:
     """Return the states of the global generators on the host."""
@@ -59,12 +71,19 @@ class Generators:
         self._common_devices: list[tuple[Any, Any]] = []
         self._seed = 0
         self._lent = False
+        self._are_scripts = True
+        if not _in_common:
+            self.take_over()
+
+    def take_over(self) -> None:
+        """End the effect of in_common."""
+        self._are_scripts = False
         if SEEDS in sys.modules:
             sys.modules[SEEDS].end()
 
     def separate(self) -> None:
         """Reseed when training begins, and again if the script has set a seed since."""
-        if self._lent:
+        if self._lent or self._are_scripts:
             return
         if self._common is None:
             self._common, self._common_devices = global_states(self._torch is not None), self._device_states()
@@ -92,6 +111,8 @@ class Generators:
 
     def seed(self, label: str) -> None:
         """Give all generators states that depend only on a label, and so may be those of other peers."""
+        if self._are_scripts:
+            return
         self.separate()
         self._seed = seed_host(label)
         for device, _ in self._common_devices:
@@ -131,6 +152,7 @@ class Generators:
         """Separate at the latest after the first step."""
         if (
             self._common is None
+            and not self._are_scripts
             and self._seeded()
             and pickle.dumps(global_states(self._torch is not None)) != self._joined
         ):

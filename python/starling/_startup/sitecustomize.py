@@ -19,7 +19,13 @@ _LIGHTNING = ["_frameworks.lightning.auto.attach", "_frameworks.lightning.auto.r
 # The functions of the package that get each module after its import.
 PATCHES = {
     "numpy.random": [],  # only for _starling_seeds
-    "torch": ["_auto.plain.watch", "_declared.auto.attach", "_auto.plateau.torch", "_auto.folders.torch"],
+    "torch": [
+        "_auto.plain.watch",
+        "_calls.auto.attach",
+        "_declared.auto.attach",
+        "_auto.plateau.torch",
+        "_auto.folders.torch",
+    ],
     "safetensors.torch": ["_auto.folders.safetensors"],
     "transformers.trainer": [
         "_frameworks.huggingface.auto.attach",

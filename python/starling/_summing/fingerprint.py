@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
@@ -18,6 +19,7 @@ FLOATS = 1024  # that are read of a field
 INTEGERS = 1 << 16  # likewise
 IGNORED = -100  # the label of padding
 MAX_FIELDS = 32  # of a micro-batch
+TOLERANCE = 1e-3  # that of the agent
 MASK = "attention_mask"
 
 
@@ -61,6 +63,31 @@ def of(items: Iterable[Any], fields: Fields) -> list[float]:
     for slot, value in hashes.items():
         slots[slot] = 1 + value % HASHES  # it replaces the floats, which a host in half precision leaves out
     return [min(value, 1e30) for value in slots] if any(slots) else []
+
+
+def of_call(leaves: list[Any]) -> list[float]:
+    """Describe the arguments of a call."""
+    slots = of([leaves], Fields(are_all_fixed=True)) or [0.0] * SLOTS
+    numbers = [abs(leaf) for leaf in leaves if isinstance(leaf, float) and math.isfinite(leaf)]
+    others = [leaf for leaf in leaves if isinstance(leaf, (int, str, list))]
+    return [*slots, min(sum(numbers), 1e30), of_text(repr(others))]
+
+
+def of_text(text: str) -> float:
+    """Return a slot for a text."""
+    return 1 + zlib.crc32(text.encode()) % HASHES
+
+
+def size_of(tensors: list[Any]) -> float:
+    """Return a slot for the values of some tensors, of which any may be None."""
+    samples = fetch([_sampled(t).float() for t in tensors if t is not None and t.is_floating_point()])
+    is_finite = all(np.isfinite(_array(sample)).all() for sample in samples)  # only some peers may have a loss scale
+    return min(sum(_weighted(_array(sample)) for sample in samples), 1e30) if is_finite else 0
+
+
+def are_same(a: list[float], b: list[float]) -> bool:
+    """Compare two fingerprints, as audit.SameData does in the agent."""
+    return all(not x or not y or math.isclose(x, y, rel_tol=TOLERANCE) for x, y in zip(a, b))
 
 
 def exact(value: Any) -> int | None:

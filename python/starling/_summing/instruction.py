@@ -43,6 +43,14 @@ class Head(NamedTuple):
     depth: int = 0  # the steps that the optimizers' state has been through
 
 
+class Cut(NamedTuple):
+    """One peer's part of each divided call in a step."""
+
+    parts: range
+    peer: int
+    is_own: bool
+
+
 class Parcel:
     """The bytes of another peer's state. Only rank 0 has them, until its loop has reached their step."""
 
@@ -71,6 +79,7 @@ class Instruction(NamedTuple):
     task: range = range(0)  # parts of the batch
     calls: list[list[int]] | None = None  # the rows of each forward pass; they replace task, but are as many
     trims: bool = False  # the calls drop their padding
+    cuts: list[Cut] = []  # if the loop divides calls
     head: Head = Head()
     give: bool = False  # another peer needs the state after the step
     own_data: bool = False  # the same index may mean another sample at other peers
@@ -87,11 +96,11 @@ class Instruction(NamedTuple):
     def parse(body: dict[str, Any], state: Parcel = NO_STATE) -> Instruction:
         """Return the instruction in a message."""
         task, head = body.get("task", {}), body.get("head", {})
-        first = task.get("first", 0)
         plain = "bits", "calls", "trims", "give", "own_data", "spare", "closing", "steps", "record", "why"
         return Instruction(
             Action(body["action"]),
-            task=range(first, first + task.get("count", 0)),
+            task=_range_of(task),
+            cuts=[Cut(_range_of(cut), cut["peer"], cut.get("own", False)) for cut in body.get("cuts", ())],
             head=Head(head.get("step", 0), head.get("depth", 0)),
             state=state,
             audit=Scope(body.get("audit", 0)),
@@ -108,6 +117,11 @@ class Instruction(NamedTuple):
     def has_head(self) -> bool:
         """Whether the step leads to a state that the peers have in common."""
         return self.action in (Action.APPLY, Action.LOAD)
+
+
+def _range_of(fields: dict[str, int]) -> range:
+    first = fields.get("first", 0)
+    return range(first, first + fields.get("count", 0))
 
 
 WHOLE = Instruction(Action.WHOLE)

@@ -127,14 +127,19 @@ class SharedStep(Step):
         """Whether the agent awaits a sample."""
         return self._auditor is not None and self._auditor.observer is not None
 
-    def begin(self, answer: Instruction, seed: str, scale: LossScale, auditor: Auditor | None) -> None:
-        """Carry out the first instruction. seed is the same at all peers."""
+    @property
+    def loss_scale(self) -> float:
+        """The factor that the script puts on its loss."""
+        return self._scale.value
+
+    def begin(self, answer: Instruction, seed: str, scale: LossScale, auditor: Auditor | None, waits: bool) -> None:
+        """Carry out the first instruction. seed is the same at all peers. With waits, a sum awaits the loop's submit."""
         self._seed = seed
         self._scale = scale
         self._auditor = auditor
         if answer.action is not Action.TRAIN:
             self._begin_task([])
-        self._follow(answer, must_train=self.batch.layout.eager)
+        self._follow(answer, must_train=waits)
 
     def seed(self, piece: Piece) -> None:
         """Give the generators states that depend only on a piece, and not on the peer that trains it."""
@@ -181,15 +186,23 @@ class SharedStep(Step):
     def begin_work(self, *pieces: Piece) -> None:
         with overhead:
             self.seed(pieces[0])
-            if self._left:  # or else the loop only needs something to do, and the result is discarded
-                self._left -= len(pieces)
-                self._parts += sum(len(piece.parts) for piece in pieces)
-                if not self._left:
-                    self._upload.overlap()
+            self.accept(*pieces)
             self._frozen = self._replica.sample_frozen(self.batch.number)
             if self._averaged:
                 self._averaged.begin()
         self._began = overhead.script_time()
+
+    def accept(self, *pieces: Piece) -> None:
+        """Count some pieces as trained by the coming backward passes. This is a part of begin_work."""
+        if self._left:  # or else the loop only needs something to do, and the result is discarded
+            self._left -= len(pieces)
+            self._parts += sum(len(piece.parts) for piece in pieces)
+            if not self._left:
+                self._upload.overlap()
+
+    def pause_upload(self) -> None:
+        """Wait until the gradients that leave early have been read."""
+        self._upload.pause()
 
     def resume_work(self) -> None:
         self._noise.begin()
@@ -217,6 +230,11 @@ class SharedStep(Step):
         began = overhead.script_time()
         yield
         self._add_work(overhead.script_time() - began)
+
+    def count(self, work: int, lone: int) -> None:
+        """Count a pass that has run as overhead, and the time that one machine would have needed in its place."""
+        self._work += work
+        self._lone += lone
 
     def defer(self, factor: float) -> None:
         """Multiply the task's gradients by a factor as they leave, which saves a pass over them."""
@@ -300,6 +318,7 @@ class SharedStep(Step):
         self._share = None  # these two follow from deviate
         self._pace = 1.0  # the time that the task would have taken, as a multiple of the work
         self._work = 0
+        self._lone = 0
         self._vector.begin_task(self._scale)
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
@@ -339,6 +358,8 @@ class SharedStep(Step):
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
         fields: dict[str, Any] = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
+        if self._lone:
+            fields["lone"] = round(self._lone * slowdown.factor())
         if self.fingerprint and self._auditor:
             fields["batch"] = self.fingerprint
         self._has_overflowed = not self._deviates and not self._left

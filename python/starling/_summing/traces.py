@@ -20,6 +20,9 @@ MAX_ITEMS = 256  # of a container whose items are searched too
 MAX_VALUES = 1 << 24  # of all tensors that are copied
 DAMAGE = 0.5  # a distance of two gradients that no rounding explains
 GRAPH_NODES = 32
+# The distance that rounding explains in a trial, as a share of the length of the whole result.
+FLOAT32_TOLERANCE = 0.003
+HALF_TOLERANCE = 0.1
 # Whether a graph has these depends on dropout, and on the number and the layout of the rows.
 INCIDENTAL = ("Mul", "NativeDropout", "Clone", "View", "UnsafeView", "Reshape", "Alias", "Slice")
 
@@ -123,6 +126,12 @@ def _restore_items(container: Any, saved: Any) -> None:
 def is_batch_norm(layer: Any) -> bool:
     """Report whether a layer normalises over the rows of a batch when it trains."""
     return isinstance(layer, torch.nn.modules.batchnorm._BatchNorm)
+
+
+def tolerance_of(tensors: Iterable[Any], is_autocast: bool) -> float:
+    """Return the tolerance of a trial in which some tensors take part. CUDA may compute float32 with fewer bits."""
+    is_coarse = is_autocast or any(t.is_cuda or t.is_floating_point() and t.element_size() < 4 for t in tensors)
+    return HALF_TOLERANCE if is_coarse else FLOAT32_TOLERANCE
 
 
 def check_unchanged(first: Any, later: Any, repeat: Callable[[], Any]) -> None:

@@ -1,0 +1,60 @@
+"""Finds out over how many terms a model has averaged its loss, from the operations that autograd has recorded.
+
+The rows of a batch may have unequal numbers of labels, so a mean of the pieces' means would not be that of the batch.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+MEAN = 1  # the value of reduction in PyTorch's losses
+MAX_DEPTH = 16
+LINEAR = ("ToCopy", "Clone", "Alias", "View", "Squeeze", "Neg", "Add", "Sub", "Rsub")
+
+
+class _Unknown(Exception):
+    """The loss is no linear function of sums and means."""
+
+
+def denominators(loss: Any) -> list[float] | None:
+    """Return the divisor of each sum in a scalar, up to a constant factor, or None if that is unknown."""
+    try:
+        return _of_node(loss.grad_fn, MAX_DEPTH)
+    except (_Unknown, AttributeError):
+        return None
+
+
+def _of_node(node: Any, depth: int) -> list[float]:
+    if node is None or not depth:
+        raise _Unknown
+    name = type(node).__name__.partition("Backward")[0]
+    inputs = [each for each, _ in node.next_functions]
+    if name == "Sum":
+        return [1.0]
+    if name == "Mean":
+        return [float(math.prod(node._saved_self_sym_sizes))]
+    if hasattr(node, "_saved_reduction"):
+        return [_terms_of_loss(node) if node._saved_reduction == MEAN else 1.0]
+    used = [each for each in inputs if each is not None]
+    if name in LINEAR:
+        return [count for each in used for count in _of_node(each, depth - 1)]
+    if name == "Div" and used == inputs[:1]:
+        return [count * _number(node._saved_other) for count in _of_node(used[0], depth - 1)]
+    if name == "Mul" and len(used) == 1:
+        factor = _number(node._saved_other if inputs[0] is not None else node._saved_self)
+        return [count / factor for count in _of_node(used[0], depth - 1)] if factor else []
+    raise _Unknown
+
+
+def _terms_of_loss(node: Any) -> float:
+    """The loss of classes leaves out ignored labels, and has weights."""
+    if hasattr(node, "_saved_total_weight"):
+        return float(node._saved_total_weight)
+    return float(node._saved_self.numel())
+
+
+def _number(value: Any) -> float:
+    if getattr(value, "numel", lambda: 1)() != 1:
+        raise _Unknown
+    return float(value)

@@ -1,0 +1,92 @@
+"""Intercepts the calls of modules, and tells what PyTorch is doing around one."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
+
+import torch
+
+from .hook import Hook
+
+CALL = Hook("divide the calls of a model", "each peer computes all rows; use a tested version of PyTorch, or --loss")
+
+_COMPILER: Any = torch.compiler if hasattr(getattr(torch, "compiler", None), "is_compiling") else torch._utils
+
+Handler = Callable[[Callable[..., Any], Any, tuple[Any, ...], dict[str, Any]], Any]
+
+
+class Interception:
+    """Passes each call of a module to a handler, with the function that would have made it.
+
+    A global forward hook could not replace the call, and torch.compile would have to trace it.
+    """
+
+    def __init__(self, handler: Handler) -> None:
+        self.is_paused = False
+        self.works = False
+        self._original = original = torch.nn.Module.__call__
+        with CALL.guard():
+            is_compiling()
+            _is_transformed()
+            is_plain_backward()
+
+            @functools.wraps(original)
+            def call(module: Any, /, *args: Any, **options: Any) -> Any:
+                if is_compiling() or self.is_paused or _is_transformed():
+                    return original(module, *args, **options)
+                return handler(original, module, args, options)
+
+            self._replacement = torch.nn.Module.__call__ = call
+            self.works = True
+
+    def end(self) -> None:
+        """Leave all further calls alone."""
+        self.is_paused = True
+        if self.works and torch.nn.Module.__call__ is self._replacement:
+            torch.nn.Module.__call__ = self._original
+
+
+def is_compiling() -> bool:
+    """Report whether torch.compile is tracing the caller. That is public since version 2.3."""
+    return bool(_COMPILER.is_compiling())
+
+
+def _is_transformed() -> bool:
+    """Report whether PyTorch traces or vectorises the current code, or repeats it for a backward pass."""
+    core: Any = torch._C
+    return bool(core._are_functorch_transforms_active() or core._is_tracing() or is_in_backward())
+
+
+def is_in_backward() -> bool:
+    """Report whether this thread is running a backward pass."""
+    core: Any = torch._C
+    return bool(core._current_graph_task_id() != -1)
+
+
+def is_checkpointed() -> bool:
+    """Report whether something takes the tensors that autograd saves, and may demand the same ones again."""
+    try:
+        with torch.autograd.graph.disable_saved_tensors_hooks(""):
+            return False
+    except RuntimeError:
+        return True
+
+
+def is_plain_backward() -> bool:
+    """Report whether the current backward pass adds to the gradients of all leaves, unlike torch.autograd.grad."""
+    return bool(torch.autograd._is_checkpoint_valid())
+
+
+def eagerly() -> AbstractContextManager[Any]:
+    """Return a context in which compiled modules run as they are written. PyTorch has that since version 2.6."""
+    stance = getattr(torch.compiler, "set_stance", None)
+    return stance("force_eager") if stance else nullcontext()
+
+
+def make_parameter(tensor: Any) -> None:
+    """Turn a plain tensor that an optimizer trains into a Parameter, in place."""
+    if type(tensor) is torch.Tensor:
+        tensor.__class__ = torch.nn.Parameter
