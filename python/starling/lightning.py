@@ -8,6 +8,7 @@ from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from ._calls import guided
 from ._clock.units import rows_of
 from ._evaluation.division import can_divide
 from ._frameworks import callbacks
@@ -204,10 +205,10 @@ class MeshCallback(_Callback):
 
     def _share(self, trainer: Any) -> bool:
         """Offer to share the micro-batches of each step with the other peers, and report whether that works."""
-        divisible = trainer.accumulate_grad_batches > 1 or self._rows
+        loaders = list(_loaders(trainer))
+        divisible = trainer.accumulate_grad_batches > 1 or self._rows or guided.is_possible(rows_of(loaders[0]))
         if not divisible or not self.mesh.session.clock.reading.sharing:
             return False
-        loaders = list(_loaders(trainer))
         if why := obstacle(trainer, loaders, self.mesh):
             decline(self.mesh, why)
             return False

@@ -12,7 +12,7 @@ import starling
 import torch
 from clocked import always, clocked
 from starling._auto import command
-from starling._calls.loop import Loop as CallsLoop
+from starling._unedited.loop import Loop as CallsLoop
 from starling._declared import steps
 from starling._declared.course import Course
 from starling._declared.loop import Loop, scaler_class

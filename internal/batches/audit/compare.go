@@ -95,7 +95,7 @@ func SameData(a, b []float32) bool {
 
 // Compare judges a sample by a reference. Only the Distance depends on which is which.
 func Compare(s, reference *Sample) Finding {
-	if !SameData(s.Data, reference.Data) {
+	if s.Division == reference.Division && !SameData(s.Data, reference.Data) {
 		return Finding{Outcome: Differs, Subject: Data, IsGross: true}
 	}
 	if !s.HasGradient() || !reference.HasGradient() || s.IsWhole != reference.IsWhole {

@@ -23,10 +23,13 @@ const (
 	sketchedValues = 1 << 16
 )
 
-// Sample describes a trainer's work in one step. Outside an audit it has only Data.
+// Sample describes a trainer's work in one step. Outside an audit it has only the first two fields.
 type Sample struct {
 	// Data is a fingerprint of the batch, without what is random in it. See SameData.
 	Data []float32 `json:"data,omitempty"`
+	// Division is a hash of the calls that the trainer has divided, or 0 if it divides its batch. The Data of other
+	// divisions cannot be compared, and their gradients cannot be added.
+	Division uint32 `json:"division,omitempty"`
 
 	// Sketch is a projection of the gradient that keeps lengths and distances. It is empty after an overflow.
 	Sketch  []float32 `json:"sketch,omitempty"`

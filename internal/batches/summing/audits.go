@@ -207,6 +207,7 @@ func (b ballot) isDecided() bool {
 func (m *Machine) trusted(members []*link) []*link {
 	b := m.vote(members)
 	trusted := filter(members, func(l *link) bool { return !l.Standing.IsExcluded() && !b.isOutvoted(l) })
+	trusted = m.withOneDivision(trusted)
 	outliers := m.outliers(trusted)
 	if len(outliers) != 1 || !m.mayBorrow(audit.Outlier) || m.hasOutlastedRetry() {
 		return trusted
@@ -218,6 +219,21 @@ func (m *Machine) trusted(members []*link) []*link {
 		return others
 	}
 	return trusted
+}
+
+// withOneDivision leaves out the peers whose results have divided other calls than most, as those of a joining peer do
+// until it has tried its calls.
+func (m *Machine) withOneDivision(peers []*link) []*link {
+	divisionOf := func(l *link) uint32 { return cmp.Or(m.sampleOf(l), &audit.Sample{}).Division }
+	finished := filter(peers, func(l *link) bool { return m.resultsOf(l) != nil })
+	slices.SortFunc(finished, byAuthority)
+	counts, usual := map[uint32]int{}, uint32(0)
+	for _, l := range finished {
+		if counts[divisionOf(l)]++; counts[divisionOf(l)] > counts[usual] {
+			usual = divisionOf(l)
+		}
+	}
+	return filter(peers, func(l *link) bool { return m.resultsOf(l) == nil || divisionOf(l) == usual })
 }
 
 func (m *Machine) outliers(peers []*link) []*link {

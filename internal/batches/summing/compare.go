@@ -32,7 +32,7 @@ func (m *Machine) commonLayout() (layout protocol.Layout, obstacle string) {
 			return layout, fmt.Sprintf("the loop ends at step %d at one peer, and at %d at another", own.Total, l.Offer.Total)
 		case own.Scales && l.Offer.Audits == "":
 			return layout, "another peer sums its gradients with their loss scale; upgrade starling there"
-		case l.Offer.Calls != own.Calls:
+		case l.Offer.Calls != own.Calls && l.Offer.Repeats != own.Repeats: // a Trainer may begin to divide calls at any step
 			return layout, "one peer divides the calls of the model, and another its batches; give all the same release of " +
 				"starling and the same options"
 		case l.Offer.Shape != own.Shape || l.Offer.Parts() != own.Parts():

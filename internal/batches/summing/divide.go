@@ -28,7 +28,7 @@ func (m *Machine) trainersOf(peers []*link) (trainers []stepcost.Trainer, isTime
 	for _, l := range peers {
 		t := l.trainer()
 		t.Work = cmp.Or(t.Work, slowest, untimedWork)
-		if (m.config.Forced || l.Offer.TimesWhole) && t.MicroBatches == 1 {
+		if (m.config.Forced || l.Offer.timesWhole()) && t.MicroBatches == 1 {
 			t.CallShare = min(t.CallShare, forcedCallShare)
 		}
 		if l.At != m.self.Head && l.isBackup() { // it must first finish a task that the last sum has not needed
@@ -105,7 +105,7 @@ func (m *Machine) divide(b stepcost.Batch, takers, members []*link) {
 			a.helpers = append(a.helpers, l.id)
 		}
 	}
-	if m.self.Offer.Calls {
+	if m.self.Offer.MicroBatches == 1 && m.self.Offer.Repeats {
 		a.cuts = nil
 		for _, t := range a.tasks {
 			a.cuts = append(a.cuts, t.Task)
@@ -165,6 +165,6 @@ func (m *Machine) nextLayout(members []*link) protocol.Layout {
 	layout, _ := m.commonLayout()
 	isTimed := slices.ContainsFunc(members, func(l *link) bool { return l.Whole > 0 })
 	isForced := m.config.Forced && layout.MicroBatches < len(members)
-	layout.Splits = layout.Splits && (isTimed || isForced || m.self.Offer.TimesWhole)
+	layout.Splits = layout.Splits && (isTimed || isForced || m.self.Offer.timesWhole())
 	return layout
 }

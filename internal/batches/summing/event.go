@@ -81,11 +81,12 @@ type Part struct {
 
 // Submit completes the instruction Train. The machine answers with another.
 type Submit struct {
-	Data    []byte            `json:"-"`       // the rest of the vector; not empty
-	Work    protocol.Duration `json:"work"`    // of the forward and backward passes; 0: unknown
-	Faulty  bool              `json:"faulty"`  // a value is not finite, and another peer should try the task
-	Repeats bool              `json:"repeats"` // the trainer can take a further task in this step
-	Whole   bool              `json:"whole"`   // its Work is that of all rows, whose gradient it has scaled
+	Data     []byte            `json:"-"`        // the rest of the vector; not empty
+	Work     protocol.Duration `json:"work"`     // of the forward and backward passes; 0: unknown
+	Faulty   bool              `json:"faulty"`   // a value is not finite, and another peer should try the task
+	Repeats  bool              `json:"repeats"`  // the trainer can take a further task in this step
+	Whole    bool              `json:"whole"`    // its Work is that of all rows, whose gradient it has scaled
+	Division uint32            `json:"division"` // see audit.Sample
 	// Lone is the Work that the whole step would have been, if the trainer has Offer.Calls.
 	Lone  protocol.Duration `json:"lone"`
 	Batch []float32         `json:"batch"` // see audit.Sample.Data

@@ -84,6 +84,8 @@ type Offer struct {
 // Parts returns the length of the Range that is the whole batch: its rows if they are known, or else its micro-batches.
 func (o Offer) Parts() int { return cmp.Or(o.Rows, o.MicroBatches) }
 
+func (o Offer) timesWhole() bool { return o.TimesWhole || o.Calls }
+
 func (o Offer) layout() protocol.Layout {
 	return protocol.Layout{MicroBatches: o.MicroBatches, Rows: o.Rows, Splits: o.Splits}
 }
@@ -134,7 +136,7 @@ type Plan struct {
 	Unit     int           // the parts in the smallest task
 	Order    []int         `json:",omitempty"` // of the parts, to which the ranges refer; empty for that of the batch
 	Tasks    []Task        // those of backups overlap others
-	Cuts     []Task        `json:",omitempty"` // the first division, if the trainers have Offer.Calls
+	Cuts     []Task        `json:",omitempty"` // the first division, if the trainers may have Offer.Calls
 	Terms    []Task        // whose gradients are added, in this order; empty while that is undecided
 	Members  []ID          // who is sent the sum
 	Editions []uint64      // of the members' gradients

@@ -69,10 +69,10 @@ func (m *Machine) handleSample(e Sample) {
 	}
 }
 
-// noteData adds the fingerprint of a batch to the trainer's sample.
-func (m *Machine) noteData(data []float32) {
+// noteData adds the fingerprint of a batch, and the division of its calls, to the trainer's sample.
+func (m *Machine) noteData(data []float32, division uint32) {
 	s := m.self
-	if len(data) == 0 {
+	if len(data) == 0 && division == 0 {
 		return
 	}
 	var sample audit.Sample
@@ -82,6 +82,7 @@ func (m *Machine) noteData(data []float32) {
 		s.AuditTook = 0
 	}
 	sample.Data = data
+	sample.Division = division
 	s.Sample = &sample
 	s.Sampled = s.At.Chain
 }

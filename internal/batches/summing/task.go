@@ -182,7 +182,7 @@ func (m *Machine) handleSubmit(e Submit) {
 	r := Result{Range: s.Doing, Work: min(max(e.Work, 0), maxTime), Faulty: e.Faulty}
 	r.Took = min(max(m.now.Sub(t.timing.instructed), r.Work), maxTime)
 	r.Outlier = !e.Faulty && m.isOutlier(d, s.Doing)
-	m.noteData(e.Batch)
+	m.noteData(e.Batch, e.Division)
 	if e.Whole {
 		d.load = s.trainer().RangeLoad(m.batchOf(s), 0, s.Offer.Parts())
 		d.isWhole = true

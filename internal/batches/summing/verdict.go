@@ -130,7 +130,9 @@ func (m *Machine) retriesInVain() bool {
 func (m *Machine) judgeSpeed(p *Plan) {
 	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	took := float64(m.usualTime(p)) / float64(whole)
-	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
+	division := p.division(offer)
+	division.Rows = division.Rows && !offer.Calls // the batch of such a loop need not be small
+	pays, _ := stepcost.Pays(division, offer.MicroBatches, len(p.Members), took)
 	isSlower, isFarOff := took > maxSlowness, took > farSlowness
 	if offer.Calls { // its short steps may lose less than its long ones save
 		isSlower = m.meanRound(whole) > whole.Times(maxSlowness) && isSlower

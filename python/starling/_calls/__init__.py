@@ -1,4 +1,4 @@
-"""Shares an unedited loop by dividing the calls of its model. Start at loop.py.
+"""Shares the steps of a loop by dividing the calls of its model. Start at divider.py.
 
 Every peer runs the script on the whole batch, with the same random numbers. Each computes some rows of a call, and all
 get the whole output, so the script's loss and counters are those of one machine. Each peer then propagates its own rows

@@ -94,9 +94,9 @@ class Call:
                 end = rows.stop
         return shares if end == self.site.rows else [*shares, Share(range(end, self.site.rows), None, not cuts)]
 
-    def pieces_of(self, parts: range) -> list[range]:
-        """Return the rows of a task, cut where the shares end."""
-        rows = self._rows_of(parts)
+    def pieces_of(self, parts: range | None) -> list[range]:
+        """Return the rows of a task, or with None all, cut where the shares end."""
+        rows = range(self.site.rows) if parts is None else self._rows_of(parts)
         overlaps = (range(max(rows.start, each.rows.start), min(rows.stop, each.rows.stop)) for each in self._shares)
         return list(filter(None, overlaps))
 

@@ -41,6 +41,7 @@ class Verdict:
         self.backward = Timer()
         self._attempts = 0
         self._calls = 0
+        self._labels = 0
         self._next_trial = FIRST_REPETITION
         self._last_use = -2  # the call of which the script has last used a deferred output
         self._last_step = -2
@@ -63,6 +64,11 @@ class Verdict:
             self._last_step = step
         return self._streak > 1
 
+    def next_label(self) -> str:
+        """Return a new label for the random numbers of a call outside any step."""
+        self._labels += 1
+        return f"call {self._labels}"
+
     def reject(self, why: str) -> None:
         """Keep all further calls whole."""
         self.finding = None
@@ -76,8 +82,10 @@ class Verdict:
 
     def count(self, site: Site) -> None:
         """Count a call that is about to be divided, and now and then repeat the trial."""
+        if self.finding is None:
+            return
         self._calls += 1
-        if self._calls >= self._next_trial and self.finding is not None:
+        if self._calls >= self._next_trial:
             self._next_trial *= REPETITION_FACTOR
             try:
                 trial.conduct(site)
@@ -149,6 +157,12 @@ def _width(tensor: Any) -> int:
     return max(int(tensor.element_size()), 4)
 
 
+def _rejected(why: str) -> Verdict:
+    verdict = Verdict()
+    verdict.reject(why)
+    return verdict
+
+
 class Verdicts:
     """The verdicts on all modules that still exist."""
 
@@ -157,15 +171,17 @@ class Verdicts:
 
     def of(self, site: Site) -> Verdict:
         """Return the verdict on a call."""
+        if not site.is_understood:
+            return _rejected("one of its arguments is neither a tensor nor a number, nor a container of those")
+        if site.rows < 2:
+            return _rejected("its first tensor has only one row")
         key = id(site.module)
         if key not in self._modules:
             self._modules[key] = weakref.ref(site.module, lambda _: self._modules.pop(key, None)), {}
         _, known = self._modules[key]
         signature = site.signature()
         if signature not in known and len(known) >= MAX_SIGNATURES:
-            signature = None
+            return _rejected("its arguments or its layers change all the time")
         if signature not in known:
             known[signature] = Verdict()
-            if signature is None:
-                known[signature].reject("its arguments or its layers change all the time")
         return known[signature]

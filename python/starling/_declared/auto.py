@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from .._auto import command
-from .._calls import auto as calls
 from .._session import verification
+from .._unedited import auto as calls
 
 
 def attach(package: Any) -> None:

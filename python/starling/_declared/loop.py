@@ -13,8 +13,8 @@ import torch
 
 from .._agent import board
 from .._auto import command
-from .._calls.joining import join as join_run
-from .._calls.loop import Loop as CallsLoop
+from .._unedited.joining import join as join_run
+from .._unedited.loop import Loop as CallsLoop
 from .._clock.overhead import overhead
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around

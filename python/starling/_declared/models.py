@@ -7,9 +7,9 @@ from typing import Any
 import torch
 from torch import nn
 
-from .._calls import joining
 from .._checks.watch import sample, sampled
 from .._hooks.calls import is_compiling
+from .._unedited import joining
 
 
 class Calls:

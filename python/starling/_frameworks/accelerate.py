@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import logging
-import re
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -75,10 +74,9 @@ class Training:
         return self._batches(partial(original, loader), loader)
 
     def _batches(self, original: Callable[[], Iterator[Any]], loader: Any) -> Iterator[Any]:
-        body = _calling_loop()
-        trains = ".backward(" in body
+        trains = ".backward(" in _calling_loop()
         if trains and self._passes is None:
-            self._begin(loader, body)
+            self._begin(loader)
         passes = self._passes
         if passes is None or not trains or loader is not self._loader:
             yield from original()
@@ -87,7 +85,7 @@ class Training:
         if passes.is_over:
             self._close()  # the script saves the final average
 
-    def _begin(self, loader: Any, body: str) -> None:
+    def _begin(self, loader: Any) -> None:
         is_prepared = any(each is loader for each in self._accelerator._dataloaders)  # unlike skip_first_batches
         epochs = _epochs_left()
         if not epochs or not is_prepared or not length_hint(loader):
@@ -99,7 +97,7 @@ class Training:
             if mesh.session.unregistered is not None:
                 mesh.session.unregistered.restore_early()
             self._loader = loader
-            self._passes = Unedited(mesh, loader, epochs, _has_independent_rows(self._models(), body))
+            self._passes = Unedited(mesh, loader, epochs)
 
     def _models(self) -> list[Any]:
         groups = [group for optimizer in self._accelerator._optimizers for group in optimizer.param_groups]
@@ -152,13 +150,3 @@ def _epochs_left() -> int | None:
         if ".prepare(" not in ast.unparse(loop):
             return source.iterations_left(loop, call)
     return 1
-
-
-def _has_independent_rows(models: list[Any], body: str) -> bool:
-    """Recognise the mean squared error of a model of diffusers, in a loop that works with any number of rows."""
-    kinds = {kind for model in models for layer in model.modules() for kind in type(layer).__mro__}
-    is_denoiser = any(kind.__module__.startswith("diffusers.models.") for kind in kinds)
-    has_statistics = any("BatchNorm" in kind.__name__ for kind in kinds)
-    body = re.sub(r"loss\.repeat\([^)]*\)", "", body)  # for the log
-    relates_rows = re.search(r"batch_size|'sum'|\.sum\(\)|cross_entropy|sigmoid|cdist", body)
-    return is_denoiser and "mse_loss(" in body and not has_statistics and not relates_rows

@@ -18,6 +18,11 @@ _COMPILER: Any = torch.compiler if hasattr(getattr(torch, "compiler", None), "is
 Handler = Callable[[Callable[..., Any], Any, tuple[Any, ...], dict[str, Any]], Any]
 
 
+def is_supported() -> bool:
+    """Report whether PyTorch has version 2.1 or a later one."""
+    return hasattr(torch, "compiler")
+
+
 class Interception:
     """Passes each call of a module to a handler, with the function that would have made it.
 

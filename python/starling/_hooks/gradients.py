@@ -47,6 +47,13 @@ def before_use(parameters: Collection[int], call: Callable[[], None], classes: C
     return False
 
 
+def can_watch() -> bool:
+    """Report whether before_use works with this version of PyTorch."""
+    works = before_use((), lambda: None)
+    release()
+    return works
+
+
 def release() -> None:
     """Undo before_use."""
     while _patched:

@@ -57,12 +57,17 @@ class Passes:
         self._loop.passes = self
         if not _is_divisible(self._loader):
             self._loop.limit = whole_passes(self._total)
-        if self._accumulation > 1 or self._splits:
-            from .accumulation import Flat  # imports PyTorch
+        self._flat = self._loop.flat = self._inner_loop()
 
-            self._flat = Flat(self._mesh, self._loop, self._loader, self._accumulation, self._counter)
-            self._flat.splits = self._splits
-            self._loop.flat = self._flat
+    def _inner_loop(self) -> Any:
+        """Return what divides the steps, or None."""
+        if self._accumulation == 1 and not self._splits:
+            return None
+        from .accumulation import Flat  # imports PyTorch
+
+        flat = Flat(self._mesh, self._loop, self._loader, self._accumulation, self._counter)
+        flat.splits = self._splits
+        return flat
 
     def _end_epoch(self) -> None:
         if not self._over:  # the script has left its inner loop, or has none

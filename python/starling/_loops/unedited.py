@@ -6,10 +6,13 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._agent import board
+from .._calls import guided
+from .._clock.units import rows_of
 from .._session.stopping import Stopped
 from ..mesh import Mesh
 from .passes import Passes
 from .schedules import Saved
+from .whole import Whole
 
 
 class Unedited(Passes):
@@ -18,8 +21,8 @@ class Unedited(Passes):
     An empty epoch would leave variables such as the loss undefined.
     """
 
-    def __init__(self, mesh: Mesh, loader: Any, total: int, splits: bool) -> None:
-        super().__init__(mesh, loader, total, 1, splits)
+    def __init__(self, mesh: Mesh, loader: Any, total: int) -> None:
+        super().__init__(mesh, loader, total, 1, splits=False)
         self._open(skip=None)
         self._own_epoch = -1
         self._epoch = self._loop.position // self._size - 1
@@ -51,6 +54,12 @@ class Unedited(Passes):
     def close(self) -> None:
         """End the loop."""
         self._loop.close()
+
+    def _inner_loop(self) -> Any:
+        is_plain = self._accumulation == 1 and self._mesh.session.clock.reading.sharing
+        if is_plain and guided.is_possible(rows_of(self._loader)):
+            return Whole(self._mesh, self._loop, self._loader)
+        return super()._inner_loop()
 
     def _begin_epoch(self, epoch: int) -> None:
         """Step the per-epoch schedulers once for each epoch of the run, however many the script has had."""

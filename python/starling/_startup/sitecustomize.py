@@ -21,7 +21,7 @@ PATCHES = {
     "numpy.random": [],  # only for _starling_seeds
     "torch": [
         "_auto.plain.watch",
-        "_calls.auto.attach",
+        "_unedited.auto.attach",
         "_declared.auto.attach",
         "_auto.plateau.torch",
         "_auto.folders.torch",

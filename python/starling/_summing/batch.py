@@ -16,6 +16,7 @@ class Layout(NamedTuple):
     splits: bool = False  # it can train some of the rows of a micro-batch
     eager: bool = True  # it must train something in every step
     repeats: bool = True  # it can train the part of a late peer after its own
+    calls: bool = False  # the script gets all rows, and the calls of its model are divided
 
     @property
     def parts(self) -> int:

@@ -63,7 +63,7 @@ class Sharing:
         self.holds: Callable[[], dict[str, Any]] = dict  # the fields of the offer about batches that it has divided
         self.method = Method.WHOLE  # of its audits; it must be set before open
         self.has_trials = False  # they confirm that the rows of its micro-batches can be divided
-        self.divides_calls = False  # every step is on the script's own batch, whatever the agent says
+        self.is_always_common = False  # every step is on the script's own batch, whatever the agent says
         self.auditor: Auditor | None = None  # None if the agent does not audit
         self._holders: list[Any] = []  # see open
         self.averaged: Holders | None = None  # None if the loop divides its tasks among its ranks
@@ -221,10 +221,9 @@ class Sharing:
             unshared = Unshared("", upload.vector)
             upload, answer = Upload(unshared), unshared.task()
         elif self._standing.state is State.OWN:
-            return Step(batch, common=answer.action is Action.ALONE or self.divides_calls)
+            return Step(batch, common=answer.action is Action.ALONE or self.is_always_common)
         step = SharedStep(batch, self._session, self.replica, upload, self.averaged)
-        auditor = None if verification.is_wanted() else self.auditor
-        step.begin(answer, self._seed(batch), scale, auditor, waits=batch.layout.eager or self.divides_calls)
+        step.begin(answer, self._seed(batch), scale, None if verification.is_wanted() else self.auditor)
         return step
 
     def _upload_for(self, parts: int) -> Upload:
@@ -252,8 +251,6 @@ class Sharing:
             "moments": self.replica.has_moments(),
             "copies": overhead.take_copies(),
         }
-        if self.divides_calls:
-            fields["offer"].update(calls=True, times_whole=True)
         if self.auditor:
             method = Method.PIECE if verification.is_wanted() else self.method  # it must see divided batches
             declares = batch.layout.splits and not self.has_trials

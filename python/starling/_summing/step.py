@@ -113,6 +113,8 @@ class SharedStep(Step):
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
         self.fingerprint: list[float] = []  # of the batch, for a comparison with the other peers
+        self.division = 0  # a hash of the calls that the gradient has divided
+        self.completion: Callable[[], None] | None = None  # replaces finish in a loop that divides calls
         self.gradient: Any = None  # a sample of the batch's, in a verification
         self._has_sampled_all = False  # in an audit, so that the peers' gradients have all rows
         self._has_overflowed = False  # a task, if the agent finds it faulty
@@ -132,14 +134,14 @@ class SharedStep(Step):
         """The factor that the script puts on its loss."""
         return self._scale.value
 
-    def begin(self, answer: Instruction, seed: str, scale: LossScale, auditor: Auditor | None, waits: bool) -> None:
-        """Carry out the first instruction. seed is the same at all peers. With waits, a sum awaits the loop's submit."""
+    def begin(self, answer: Instruction, seed: str, scale: LossScale, auditor: Auditor | None) -> None:
+        """Carry out the first instruction. seed is the same at all peers."""
         self._seed = seed
         self._scale = scale
         self._auditor = auditor
         if answer.action is not Action.TRAIN:
             self._begin_task([])
-        self._follow(answer, must_train=waits)
+        self._follow(answer, must_train=self.batch.layout.eager or self.batch.layout.calls)
 
     def seed(self, piece: Piece) -> None:
         """Give the generators states that depend only on a piece, and not on the peer that trains it."""
@@ -229,7 +231,8 @@ class SharedStep(Step):
         """Count the time of reading a piece as work. One machine would need it for every piece."""
         began = overhead.script_time()
         yield
-        self._add_work(overhead.script_time() - began)
+        if not self.batch.layout.calls:  # or else every peer reads all
+            self._add_work(overhead.script_time() - began)
 
     def count(self, work: int, lone: int) -> None:
         """Count a pass that has run as overhead, and the time that one machine would have needed in its place."""
@@ -281,6 +284,9 @@ class SharedStep(Step):
             else:  # the loop has only needed something to do
                 copy_all(self._replica.buffers(), self._buffers)
                 self._follow(self.answer)
+
+    def finish(self) -> None:
+        (self.completion or super().finish)()
 
     def _add_work(self, nanoseconds: int) -> None:
         self._work += nanoseconds
@@ -358,8 +364,8 @@ class SharedStep(Step):
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
         fields: dict[str, Any] = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
-        if self._lone:
-            fields["lone"] = round(self._lone * slowdown.factor())
+        if self.division:
+            fields.update(division=self.division, lone=round(self._lone * slowdown.factor()))
         if self.fingerprint and self._auditor:
             fields["batch"] = self.fingerprint
         self._has_overflowed = not self._deviates and not self._left

@@ -13,6 +13,7 @@ import torch
 import transformers
 from accelerate.utils import send_to_device
 
+from ..._calls import guided
 from ..._clock.overhead import overhead
 from ..._clock.units import rows_of
 from ..._hooks.trainer import Overrides
@@ -62,6 +63,7 @@ class TrainerBatches:
         self, mesh: Mesh, trainer: Any, overrides: Overrides, loader: Any, share_rows: bool | None, resumed: int
     ) -> None:
         """resumed is the step of the Trainer's own checkpoint, up to which it skips batches itself."""
+        self._mesh = mesh
         self._trainer = trainer
         self._layout = layout_of(trainer, loader, share_rows)
         self._sharing = Sharing(mesh, loader, lambda: [trainer.optimizer])
@@ -77,6 +79,7 @@ class TrainerBatches:
         self._logs = Logs(trainer, overrides)
         self._group = Group(layout, self._rows, self._logs) if layout else None
         self._source = self._source_of(mesh, loader, resumed)
+        self._guided: guided.Guided | None = None  # once a trial has ruled out the rows of its only micro-batch
         self._step: Step | None = None
         self._taken: list[Any] | None = None  # this rank's micro-batches of the current step
         self._gathered: list[Any] | None = None  # those of all ranks
@@ -104,6 +107,11 @@ class TrainerBatches:
     def common_order(self) -> bool:
         """Whether the Trainer reads the same batches as those of the other peers."""
         return self._source.is_common
+
+    def release(self) -> None:
+        """Undo the patches that are not those of the Trainer."""
+        if self._guided:
+            self._guided.close()
 
     def begin_pass(self) -> None:
         """Prepare for a new iterator of the Trainer."""
@@ -142,15 +150,17 @@ class TrainerBatches:
             self._trainer.optimizer.train()
         if self._rows.obstacle:
             self._layout = self._layout._replace(splits=False)
-            if self._layout.micro_batches == ranks.count():
+            if self._layout.micro_batches == 1 and guided.is_possible(self._layout.rows) and self._sharing.offers:
+                self._guided = self._guided or guided.Guided(self._mesh, self._sharing, self._layout.rows)
+            elif self._layout.micro_batches == ranks.count():
                 whose = "a step" if ranks.count() == 1 else "each process's step"
                 self._sharing.decline(f"{whose} has one micro-batch, and {self._rows.obstacle}")
         self._taken = self._gathered = None
         self._sharing.sizes = partial(self._sizes, iterator)
-        return self._sharing.begin(Batch(self._layout, number, *self._source.place_of(number)))
+        return (self._guided or self._sharing).begin(Batch(self._layout, number, *self._source.place_of(number)))
 
     def _sizes(self, iterator: Iterator[Any], batch: Batch) -> Any:
-        return self._rows.sizes(batch.layout, self._gather(iterator, batch) or [])
+        return None if self._guided else self._rows.sizes(batch.layout, self._gather(iterator, batch) or [])
 
     def _take(self, iterator: Iterator[Any], batch: Batch) -> list[Any] | None:
         """Return this rank's micro-batches of the step, or None if the Trainer must begin a new pass."""
@@ -178,6 +188,10 @@ class TrainerBatches:
         def run(inputs: Any) -> Any:
             return train(model, inputs, *args, **options)
 
+        if isinstance(step, SharedStep) and self._guided:
+            total += run(sharing.fresh(self._batches[0]))
+            step.finish()
+            return total
         if isinstance(step, SharedStep):
             model.train()  # as training_step would, even if this peer has no task
             return total.fill_(self._train_shared(run, step))

@@ -8,6 +8,8 @@ from typing import Any
 
 import torch
 
+from ..._calls import guided
+from ..._clock.units import rows_of
 from ..._hooks import batches, fit_loop
 from ..._hooks.trainer import Overrides
 from ..._loops import sharing
@@ -46,7 +48,10 @@ class LightningBatches:
         self._trainer = trainer
         self._loader = loader
         self._sharing = Sharing(mesh, loader, lambda: list(trainer.optimizers), before)
-        self._sharing.open()
+        divides_calls = trainer.accumulate_grad_batches == 1 and not splits
+        self._guided = guided.open_for(mesh, self._sharing, rows_of(loader)) if divides_calls else None
+        if not divides_calls:
+            self._sharing.open()
         self._reader = sharing.Reader(mesh, loader, self._sharing.order)
         self._first = 0  # the index of the step's first micro-batch
         self._left = 0  # of Lightning's micro-batches in the step, after the current one
@@ -62,6 +67,8 @@ class LightningBatches:
     def release(self) -> None:
         """Undo the patches."""
         self._strategy.release()
+        if self._guided:
+            self._guided.close()
         if self._undo:
             self._undo()
 
@@ -81,11 +88,12 @@ class LightningBatches:
             layout = sharing.layout_of(self._loader, size, self._splits)._replace(repeats=not self._splits)
             for optimizer in trainer.optimizers:  # Lightning does so only after the first forward pass
                 optimizer.zero_grad()
-            step = self._sharing.begin(Batch(layout, int(trainer.global_step), trainer.current_epoch, length))
+            batch = Batch(layout, int(trainer.global_step), trainer.current_epoch, length)
+            step = (self._guided or self._sharing).begin(batch)
             self._first = first
             self._left = length
             self._losses = {}
-            if isinstance(step, SharedStep):
+            if isinstance(step, SharedStep) and not self._guided:
                 self._logs.begin(step)
             for piece, item in self._items(begin, step):
                 self._piece = piece
@@ -96,6 +104,10 @@ class LightningBatches:
                 return
 
     def _items(self, begin: Callable[[], Iterator[Any]], step: Step) -> Iterator[tuple[Piece | None, Any]]:
+        if step.batch.layout.calls:
+            yield from ((guided.WHOLE, item) for item in self._reader.take(begin, step, self._first, guided.WHOLE))
+            step.finish()
+            return
         items: list[Any] = []
         while 0 < len(step.task) <= self._left:
             for piece in step.task:
@@ -114,7 +126,7 @@ class LightningBatches:
             self._sharing.decline(SEVERAL_GRADIENTS)
         if isinstance(step, RepeatedStep) and piece is None and self._output is not None:
             return self._with_loss(_loss_of(self._output).item())
-        if not isinstance(step, SharedStep) or self._calls > 1:
+        if not isinstance(step, SharedStep) or self._calls > 1 or self._guided:
             output = train(item, *index)
             self._output = output if _loss_of(output) is not None else self._output
             return output

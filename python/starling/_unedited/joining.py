@@ -15,7 +15,6 @@ from ..mesh import Mesh
 from ..pytorch import join as join_mesh
 
 MAX_LAG = 64  # steps that the other peers may have taken when this one joins; the agents keep as many sums
-PARALLEL = nn.DataParallel, nn.parallel.DistributedDataParallel
 PRIVATE = "Opacus clips the gradient of each row, so its loop cannot share batches: use starling.wrap"
 NO_JOINING = (
     "a loop without edits cannot skip to step {}, so it can neither join this run nor resume it: other peers train on "

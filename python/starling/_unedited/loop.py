@@ -1,0 +1,167 @@
+"""Follows the optimizers and the calls of a script, and joins the run after its first step."""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import sys
+import weakref
+from typing import Any
+
+from .._auto import command, plain
+from .._calls.divider import Divider, Listener
+from .._calls.site import Site
+from .._calls.verdicts import Verdict
+from .._clock.overhead import overhead
+from .._hooks import calls, step
+from .._refusal import refuse
+from .._session import generators, verification
+from .._summing import ranks
+from .._summing.replica import parameters_of
+from ..mesh import Mesh
+from . import joining
+from .steps import Steps
+
+log = logging.getLogger("starling")
+
+NO_SHARING = "this loop has no edits, so it needs peers that share batches. Leave out --set, or change these lines:"
+
+
+class Loop(Listener):
+    """The training loop of one process."""
+
+    def __init__(self) -> None:
+        self.defers = False  # the loop of --loss decides whether it begins
+        self._divider: Divider | None = None  # from the first optimizer on
+        self._optimizers: list[weakref.ref[Any]] = []
+        self._has_ended = False
+        self._steps: Steps | None = None  # while it takes part in the run
+        self._reasons: dict[str, bool] = {}  # for which calls stay whole, and whether the user knows each
+        # These describe the script until it joins.
+        self._called: dict[int, Any] = {}  # the outermost modules with trained parameters
+        self._verdicts: set[Verdict] = set()  # on their calls
+        self._rows = 0  # the most in one of those
+        self._has_differentiated = False
+        self._has_stepped = False
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether a further step would show if its calls can be divided."""
+        return any(verdict.is_open for verdict in self._verdicts) and not any(each.why for each in self._verdicts)
+
+    @property
+    def can_divide(self) -> bool:
+        """Whether all outermost calls have passed their trials."""
+        return bool(self._verdicts) and all(verdict.finding for verdict in self._verdicts)
+
+    @property
+    def observed(self) -> int:
+        """The nanoseconds of the first of those."""
+        return self._divider.observed if self._divider else 0
+
+    def optimizers(self) -> list[Any]:
+        """Return those that still exist."""
+        return [optimizer for reference in self._optimizers if (optimizer := reference()) is not None]
+
+    def model(self) -> Any:
+        """Return one module with all that the script trains."""
+        trained = [p for each in self.optimizers() for p in parameters_of(each) if p.requires_grad]
+        places = {id(p): i for i, p in enumerate(trained)}
+
+        def place(module: Any) -> int:  # the peers may call their modules in another order
+            return min(places.get(id(p), len(places)) for p in module.parameters())
+
+        return joining.model_of(sorted(self._called.values(), key=place), trained)
+
+    def add(self, optimizer: Any) -> None:
+        """Follow a new optimizer. The first one patches PyTorch."""
+        if not self.follows() or not calls.is_supported():
+            return
+        self._divider = self._divider or Divider(self)
+        self._optimizers.append(weakref.ref(optimizer))
+        step.replace(optimizer, overhead.of(self._before_step), self._after_step)
+
+    def begin(self, mesh: Mesh) -> None:
+        """Divide the calls from now on. The mesh must have been created inside generators.in_common."""
+        assert self._divider is not None
+        optimizers = self.optimizers()
+        steps = Steps(mesh, lambda: optimizers, self._rows)
+        if not steps.sharing.offers:
+            refuse(f"{NO_SHARING}\n{plain.edits(optimizers[0])}")
+        self._steps = steps
+        self._divider.steps = steps.divided
+        self._called = {}
+        self._tell_reasons()
+        atexit.register(self._finish, steps)
+
+    def end(self) -> None:
+        """Leave the script alone from now on."""
+        if self._divider is not None:
+            self._divider.close()
+        if self._steps is not None:
+            self._steps.divided.close()
+        self._has_ended = True
+        self._steps = None
+        self._called = {}
+        self._verdicts = set()
+
+    def follows(self) -> bool:
+        if self._steps is not None:
+            return self._steps.mesh.active  # or else a trainer has begun the next training
+        return not self._has_ended and Mesh.current is None and ranks.count() == 1 and command.may_attach()
+
+    def before_call(self, site: Site) -> None:
+        if self._steps is not None:
+            return
+        self._called.setdefault(id(site.module), site.module)
+        self._rows = max(self._rows, site.rows)
+        if self.defers or not self._has_stepped or not self.optimizers():
+            return
+        if not command.LOSS and plain.may_attach_later():
+            self.end()
+            return
+        with generators.in_common():
+            self.begin(joining.join(self.model(), self.optimizers(), "a PyTorch loop"))
+
+    def after_call(self, site: Site, verdict: Verdict) -> None:
+        if self._steps is None:
+            self._verdicts.add(verdict)
+        if verdict.why:
+            self._reasons.setdefault(f"{type(site.module).__name__}, because {verdict.why}", False)
+            self._tell_reasons()
+
+    def _tell_reasons(self) -> None:
+        for reason, is_told in self._reasons.items() if self._steps else ():
+            if not is_told:
+                self._reasons[reason] = True
+                log.warning("the peers can divide at most some layers of %s", reason)
+
+    def before_backward(self, roots: Any) -> None:
+        self._has_differentiated = True
+        if self._steps is not None:
+            self._steps.add_loss(roots)
+
+    def _before_step(self, optimizer: Any) -> bool:
+        steps = self._steps
+        if self._divider is None or not self._divider.is_active() or calls.is_in_backward():
+            return True
+        if steps is None and verification.is_wanted() and not self.defers:
+            self._after_step(optimizer, None)
+            return False  # the peers must compare their gradients at the initial weights
+        if steps is None:
+            return True
+        steps.complete()
+        if steps.is_replaced and any(id(p) in steps.divided.places for p in parameters_of(optimizer)):
+            steps.sharing.exchange_state()  # the script may evaluate or save before the step's turn
+            return False
+        return True
+
+    def _after_step(self, _optimizer: Any, _loss: Any) -> None:
+        self._has_stepped |= self._has_differentiated
+
+    def _finish(self, steps: Steps) -> None:
+        """Count the last step. This runs before the mesh closes."""
+        mesh, error = steps.mesh, getattr(sys, "last_value", None)
+        if error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped:
+            steps.end()
+        self.end()
