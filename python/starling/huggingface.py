@@ -203,6 +203,8 @@ class MeshCallback(TrainerCallback):
         for overrides in self._overrides, self._engine:
             if overrides:
                 overrides.release()
+        if self._batches:
+            self._batches.release()
         if self._clock:
             self._clock.gain.after_step()
         self._overrides = self._engine = self._clock = self._batches = self._resuming = None

@@ -59,11 +59,13 @@ class Order:
     """The order of one loader, which may be None. It is a part of the replica, because scripts may have no seed."""
 
     def __init__(self, mesh: Mesh, loader: Any, before: list[Any] | None) -> None:
-        """before holds the global states before the first pass, if a trainer has begun that already."""
+        """before holds the global states before the first pass, if Lightning has begun that already."""
         self._generators = mesh.session.generators
         self._loader = loader
         seeds = samplers.generators_of(loader)
         self._own = list(seeds)
+        # Lightning does not ask for a batch after the last, for which a sampler would draw from its generator.
+        self._stops_at_last = bool(before and self._own)
         own = [(each.manual_seed(seed) if before else each).get_state() for each, seed in seeds.items()]
         self._set_origin(Start(0, self._generators.common_states(before), own))
 
@@ -81,10 +83,12 @@ class Order:
         return {
             "shared": [of_python, (kind, words.tolist(), *rest), torch.from_numpy(of_torch)],
             "own": self._origin.own,
+            **({"stops_at_last": True} if self._stops_at_last else {}),
         }
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         of_python, of_numpy, of_torch = state["shared"]
+        self._stops_at_last = bool(state.get("stops_at_last"))
         with self._drawing(Start(0, [of_python, of_numpy, of_torch.numpy()], state["own"])):  # this checks them
             self._set_origin(self._now(0))
 
@@ -137,7 +141,8 @@ class Order:
             last = self._latest
             with self._drawing(last), torch.no_grad():
                 with suppress(Exception):  # as in _first_batches
-                    deque(islice(self._indexes(last.epoch), len(self._loader) + 1), maxlen=0)
+                    asked = len(self._loader) + (not self._stops_at_last)
+                    deque(islice(self._indexes(last.epoch), asked), maxlen=0)
                 if random.getstate() == last.shared[0]:  # a data set may use what its sampler does not
                     random.seed(random.getrandbits(32))
                 if all(map(np.array_equal, np.random.get_state(), last.shared[1])):
