@@ -22,6 +22,8 @@ class Run:
         self.audits = None  # returns the scope of a step's audit
         self.samples = []
         self.applied = {}  # further fields of each apply
+        self.cuts = []  # of each task
+        self.exchanges = []  # the calls and the bytes that the script has passed on; no other peer's arrive
         self.peers = 1  # of which the script is the last
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
@@ -53,7 +55,8 @@ class Run:
                 count = sum(map(len, task))
                 return {"action": "train", "bits": 32, "task": {"count": count}, "calls": task, "trims": True}
             audit = self.audits(fields["step"]) if self.audits and kind == "begin" else 0
-            return {"action": "train", "bits": 32, "task": dict(zip(("first", "count"), task)), "audit": audit}
+            task = dict(zip(("first", "count"), task))
+            return {"action": "train", "bits": 32, "task": task, "audit": audit, "cuts": self.cuts}
         head = {key: self.offers[-1][key] + 1 for key in ("step", "depth")}
         return {"action": "apply", "bits": 32, "head": head, "give": self.gives, "blob": self.sum, **self.applied}
 
@@ -103,6 +106,9 @@ class SumsLink:
     def send(self, kind, blob=b"", **fields):
         if kind in ("begin", "submit"):
             self.answer = dict(self.run.instruct(kind, blob, **fields))
+        elif kind == "outputs":
+            self.run.exchanges.append((fields["call"], blob))
+            self.answer = {"sizes": [0] * len(fields["call"]["from"]), "blob": b""}
         elif kind != "sums":
             self.run.take_part(kind, blob, **fields)
 
@@ -135,7 +141,8 @@ def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, tasks=None, aud
     with agent(folder, *[run.talk] * attaches) as at, monkeypatch.context() as patch:
         patch.setenv("STARLING_SOCKET", at)
         if tasks:
-            patch.setattr("starling._summing.channel.Link", SimpleNamespace(connect=lambda *_: SumsLink(run)))
+            for module in "_summing.channel", "_calls.outputs":
+                patch.setattr(f"starling.{module}.Link", SimpleNamespace(connect=lambda *_: SumsLink(run)))
         try:
             yield run
         finally:

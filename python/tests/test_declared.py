@@ -12,7 +12,6 @@ import starling
 import torch
 from clocked import always, clocked
 from starling._auto import command
-from starling._unedited.loop import Loop as CallsLoop
 from starling._declared import steps
 from starling._declared.course import Course
 from starling._declared.loop import Loop, scaler_class
@@ -21,6 +20,7 @@ from starling._declared.passes import Pass, portion_of, whole
 from starling._hooks import fetching, gradients
 from starling._summing import turns
 from starling._summing.step import SharedStep
+from starling._unedited.loop import Loop as CallsLoop
 from torch import nn
 from torch.utils.data import DataLoader, dataloader
 

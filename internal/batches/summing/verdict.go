@@ -113,11 +113,17 @@ func (m *Machine) judge(p *Plan, r Review) {
 	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
 	m.countAbsence(hasRival, 1)
 	hasRepeatedWork := p.Audit != NoAudit || r.IsDisputed || r.Cost > 0
-	isTimed := m.fastestStep() > 0 && m.self.Last != nil && !hasRepeatedWork
+	isTimed := m.fastestStep() > 0 && m.self.Last != nil && !hasRepeatedWork && m.find(m.triesCalls) == nil
 	if !m.mustShare() && isTimed && (len(p.Members) > 1 || m.retriesInVain()) {
 		m.judgeSpeed(p)
 	}
 	p.Solo = m.grantSolo(p)
+}
+
+// triesCalls reports whether a trainer has spent some of this step on finding out which calls it can divide.
+func (m *Machine) triesCalls(l *link) bool {
+	results := m.resultsOf(l)
+	return l.Offer.Calls && len(results) > 0 && results[0].Work == 0
 }
 
 // retriesInVain reports whether no other trainer follows the sums after a solo. A loop that cannot skip must first pass

@@ -17,7 +17,7 @@ from .._hooks import calls
 from .._summing import fingerprint
 from .._summing.instruction import Cut
 from .._summing.traces import is_batch_norm
-from . import deferred, means, trees
+from . import deferred, graphs, trees
 from .joints import Joint, Kind, Part, Unfit
 from .outputs import Piece
 from .site import Site
@@ -63,7 +63,9 @@ class Pass(NamedTuple):
 class Call:
     """A piece depends only on its rows, and not on the peer that computes it, so any peer can replace any other."""
 
-    def __init__(self, course: Course, site: Site, verdict: Verdict, name: str, cuts: list[Cut], parts: int) -> None:
+    def __init__(
+        self, course: Course, site: Site, verdict: Verdict, name: str, cuts: Sequence[Cut], parts: int
+    ) -> None:
         """name is the same at all peers, and at no other call. The cuts divide parts; without any it has one piece."""
         assert verdict.finding is not None
         self.site = site
@@ -84,7 +86,7 @@ class Call:
         ends = (rows if part == self._parts else part * (rows // grain) // self._parts * grain for part in _ends(parts))
         return range(*ends)
 
-    def _shares_of(self, cuts: list[Cut]) -> list[Share]:
+    def _shares_of(self, cuts: Sequence[Cut]) -> list[Share]:
         """The shares cover the rows once, whatever the cuts are."""
         shares, end = [], 0
         for cut in cuts:
@@ -126,6 +128,8 @@ class Call:
         for place, leaf in enumerate(leaves):
             if isinstance(leaf, torch.Tensor):  # the tensors among these are replaced below
                 leaves[place] = deferred.DeferredObject(partial(self._whole_leaf, place))
+        for place, like in self._finding.numbers.items():
+            leaves[place] = deferred.Deferred.of(like, partial(self._whole_leaf, place))
         for i, rule in enumerate(self._finding.rules):
             leaves[rule.place] = values[i]
             if rule.place in self._verdict.deferred:
@@ -160,14 +164,16 @@ class Call:
         with site.own_random_numbers(f"{self.name} {rows.start}"):
             containers = trees.flatten(site.run(inputs), leaves)
         expected = trees.leaves_of(self._finding.template)
-        if containers != self._finding.containers or any(trees.is_plain(a) and a != b for a, b in zip(expected, leaves)):
+        if containers != self._finding.containers or any(
+            trees.is_plain(a) and a != b for a, b in zip(expected, leaves)
+        ):
             raise Unfit
         parts = []
         for rule in self._finding.rules:
             value = leaves[rule.place]
             if value.requires_grad and not rule.has_gradient:
                 raise Unfit
-            counts = means.denominators(value) if rule.joint.kind is Kind.MEAN else None
+            counts = graphs.denominators(value) if rule.joint.kind is Kind.MEAN else None
             parts.append(Part(rows, tuple(value.shape), value, counts or []))
         return Pass([inputs[i] for i in site.sources], leaves, parts)
 
@@ -227,7 +233,7 @@ class Call:
         return rule.joint.join([part for (part,) in self._gather(f"{index}", compute, [(rule.dtype, rule.device)])])
 
     def _whole_leaf(self, place: int) -> Any:
-        self._verdict.reject("the script uses the cache that it returns")
+        self._verdict.reject("the script uses a cache or a number that it returns for the whole batch")
         with self._repeating():
             return self._pass(range(self.site.rows), detaches=False).leaves[place]
 

@@ -133,6 +133,9 @@ class Divider:
     def _observe(
         self, site: Site, verdict: Verdict, args: tuple[Any, ...], options: dict[str, Any], run: Callable[[], Any]
     ) -> Any:
+        if self.steps is not None:
+            with overhead:
+                self.steps.note_trial()
         began = overhead.script_time()
         with gradients.unwatched():
             output = verdict.observe(site, args, options, run)

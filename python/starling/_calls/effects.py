@@ -14,14 +14,16 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import torch
+from torch.autograd.function import BackwardCFunction
 from torch.overrides import TorchFunctionMode
 
 from .._summing.traces import LIBRARIES, OF_EVERY_MODULE, is_batch_norm
-from . import trees
+from . import graphs, trees
 from .site import Site
 
 MAX_DEPTH = 3  # of the containers in an attribute
 MAX_ITEMS = 256  # of a container whose items are compared too
+ARGUMENTS = "it changes its arguments"
 HOOKS = "_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks"
 
 
@@ -54,7 +56,7 @@ def observe(site: Site, args: tuple[Any, ...], options: dict[str, Any], run: Cal
     """Run a call with the script's own arguments."""
     state, numbers, versions = _state_of(site), _host_numbers(), list(map(_version, site.tensors))
     arguments = [_describe(each, MAX_DEPTH) for each in (*args, *options.values())]
-    with _Results() as results, torch.autograd.graph.saved_tensors_hooks(_pack, _unpack):
+    with _Results() as results, torch.autograd.graph.saved_tensors_hooks(results.pack, _unpack):
         output = run()
     returns = next((i for i, each in enumerate(args) if each is output and isinstance(each, dict)), None)
     pairs = enumerate(zip(arguments, (*args, *options.values())))
@@ -62,7 +64,7 @@ def observe(site: Site, args: tuple[Any, ...], options: dict[str, Any], run: Cal
     after = _state_of(site)
     effect = ""
     if has_changed or versions != list(map(_version, site.tensors)):
-        effect = "it changes its arguments"
+        effect = ARGUMENTS
     elif name := next((name for name in {**state, **after} if state.get(name) != after.get(name)), ""):
         effect = f"it changes {name[1]}"
     elif numbers != _host_numbers():
@@ -70,11 +72,6 @@ def observe(site: Site, args: tuple[Any, ...], options: dict[str, Any], run: Cal
     elif results.outlive(trees.leaves_of(output), [*site.tensors, *site.parameters, *site.module.buffers()]):
         effect = "it keeps a tensor that it has computed"
     return Observation(output, effect, returns)
-
-
-def _pack(tensor: Any) -> Any:
-    """Let autograd keep another object than the one that _Results watches."""
-    return tensor.detach()
 
 
 def _unpack(tensor: Any) -> Any:
@@ -87,18 +84,31 @@ class _Results(TorchFunctionMode):
     def __init__(self) -> None:
         super().__init__()
         self._results: list[weakref.ref[Any]] = []
+        self._is_in_operation = False
+        self._has_other_holders = False  # a checkpoint or a function of the script keeps tensors for its backward pass
+
+    def pack(self, tensor: Any) -> Any:
+        """Let autograd keep another object than the one that is watched."""
+        self._has_other_holders |= not self._is_in_operation
+        return tensor.detach()
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        result = func(*args, **(kwargs or {}))
+        self._is_in_operation = True
+        try:
+            result = func(*args, **(kwargs or {}))
+        finally:
+            self._is_in_operation = False
         is_new = isinstance(result, torch.Tensor) and not any(result is each for each in args)
         if is_new and result.dim() and getattr(func, "__name__", "") != "__get__":
             self._results.append(weakref.ref(result))
         return result
 
     def outlive(self, outputs: list[Any], others: list[Any]) -> bool:
-        """Report whether any tensor still exists that is neither an output, nor one of some others."""
-        if not all(isinstance(leaf, torch.Tensor) or trees.is_plain(leaf) for leaf in outputs):
-            return False  # such an object may hold any
+        """Report whether a tensor still exists that is neither an output nor one of some others, nor in their graph."""
+        has_objects = not all(isinstance(leaf, torch.Tensor) or trees.is_plain(leaf) for leaf in outputs)
+        has_functions = any(isinstance(node, BackwardCFunction) for node in graphs.nodes_of(outputs, others))
+        if has_objects or has_functions or self._has_other_holders:
+            return False
         tensors = [each for each in (*outputs, *others) if isinstance(each, torch.Tensor)]
         alive = [tensor for reference in self._results if (tensor := reference()) is not None]
         known = {*map(id, tensors), *(id(each._base) for each in (*tensors, *alive))}

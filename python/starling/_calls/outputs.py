@@ -21,7 +21,20 @@ MAX_DIMS = 16
 ALIGNMENT = 16
 DTYPES = {
     name: getattr(torch, name)
-    for name in "float16 bfloat16 float32 float64 complex64 complex128 bool uint8 int8 int16 int32 int64".split()
+    for name in [
+        "float16",
+        "bfloat16",
+        "float32",
+        "float64",
+        "complex64",
+        "complex128",
+        "bool",
+        "uint8",
+        "int8",
+        "int16",
+        "int32",
+        "int64",
+    ]
 }
 _LENGTH = struct.Struct("<I")
 

@@ -14,14 +14,16 @@ from . import trees
 
 
 class Site:
-    """The rows are the first dimension of its first tensor. Each tensor or list of that length is taken to have them."""
+    """The rows are the first dimension of its first tensor. Any tensor or list of that length may have them."""
 
     def __init__(self, run: Callable[..., Any], module: Any, args: tuple[Any, ...], options: dict[str, Any]) -> None:
         """run calls a module without dividing it or its layers."""
         self._run = run
         self.module = module
         self.layers: list[Any] = list(module.modules())
-        self.parameters = list({id(p): p for m in self.layers for p in m._parameters.values() if p is not None}.values())
+        self.parameters = list(
+            {id(p): p for m in self.layers for p in m._parameters.values() if p is not None}.values()
+        )
         self.leaves: list[Any] = []
         self._template: Any = args, options
         self._containers = trees.flatten(self._template, self.leaves) if self.parameters else None

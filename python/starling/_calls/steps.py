@@ -57,8 +57,9 @@ class Steps:
         self.divisible = 0  # the calls with a gradient that could be divided
         self.applies_other_sums = True  # those of peers that have divided other calls
         self.has_differed = False  # it has refused one of those
+        self.is_trying = False  # a call of the step has been observed or timed, so its time is not the usual one
         self._position = 0  # of the latest step on the run's clock
-        self._cuts: list[Cut] = []  # of its calls
+        self._cuts: Sequence[Cut] = ()  # of its calls
         self._names: Counter[str] = Counter()  # of its calls so far
         self._gradients: Gradients | None = None  # from its first backward pass on
         self._propagated: list[tuple[Call, Sequence[Any]]] = []  # its divided calls, each with its gradient
@@ -75,6 +76,7 @@ class Steps:
             self.step = step = self._sharing.begin(batch, whole)
             gradients.swap(self._parameters[: len(earlier)], earlier)
         self._position = self._mesh.session.clock.origin + batch.number
+        self.is_trying = False
         self._names.clear()
         self._gradients = None
         self._propagated = []
@@ -82,6 +84,11 @@ class Steps:
             self._cuts = step.answer.cuts
             step.completion = self.sum
         return step
+
+    def note_trial(self) -> None:
+        """Note that a call has been observed."""
+        self._demand()
+        self.is_trying = True
 
     def close(self) -> None:
         """End the loop."""
@@ -96,13 +103,14 @@ class Steps:
             self.divisible += site.learns
             self._demand()
             step, name = self.step, self._name_of(site)
+            self.is_trying |= verdict.is_timed
             if isinstance(step, SharedStep):
                 site.keep()
                 with uses.unwatched():
                     if step.is_audited and site.trained and not self.awaits_sum:
                         self._audit(step, site)
                     try:
-                        cuts = [] if verdict.is_timed else self._cuts
+                        cuts = () if verdict.is_timed else self._cuts
                         return Call(self, site, verdict, name, cuts, step.batch.layout.parts).output()
                     except Unfit:
                         pass
@@ -201,9 +209,11 @@ class Steps:
 
     def _submit(self, step: SharedStep, kept: Gradients) -> None:
         """Submit this peer's task, and then any of a late peer. Without a fitting sum, compute the whole gradient."""
-        names = " ".join(call.name for call, _ in self._propagated)
+        names = " ".join(call.name.rpartition(" ")[0] for call, _ in self._propagated)  # without their counts
         step.division = division = 1 + zlib.crc32(names.encode()) % (EXACT_INTEGERS - 1)
         step.tally = lambda: [division] if 0 in step.answer.task else []
+        step.is_timed = not self.is_trying
+        step.count(1, 1)  # a step without a divided call has a known time too
         step.fingerprint = self._fingerprint(step.loss_scale)
         kept.add_whole(_share_of(step))
         step.submit(repeats=True)

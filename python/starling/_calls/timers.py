@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections import deque
 
-TIMED_CALLS = 2  # the first ones of each kind stay whole
+KEPT = 2  # times of whole passes
 
 
 class Timer:
     """The forward or the backward passes of one kind of call."""
 
     def __init__(self) -> None:
-        self._rates: deque[float] = deque(maxlen=TIMED_CALLS)  # of whole passes, for each value of their input
+        self._rates: deque[float] = deque(maxlen=KEPT)  # of whole passes, for each value of their input
 
     def lone(self, took: int, share: float, size: int) -> float:
         """Return the time of a whole pass over an input of some size. A share of its rows has taken some time."""

@@ -13,7 +13,7 @@ from .._hooks import calls, gradients
 from .._summing import sketch
 from .._summing.comparison import DROPOUTS
 from .._summing.traces import Snapshot, is_batch_norm, tolerance_of, without_dropout
-from . import means, trees
+from . import graphs, trees
 from .joints import Joint, Kind, Part, Unfit
 from .site import Site
 
@@ -28,6 +28,10 @@ class Failed(Exception):
 
 class Inconclusive(Failed):
     """Other rows may show that the call can be divided."""
+
+
+class UnknownNumber(Failed):
+    """An output is a scalar that does not follow from those of the pieces."""
 
 
 class Rule(NamedTuple):
@@ -46,6 +50,7 @@ class Finding(NamedTuple):
     template: Any  # of the output
     containers: Hashable  # likewise
     rules: list[Rule]
+    numbers: dict[int, Any]  # by their places, like the scalars that no rule covers; only without gradients
     activations: int  # the bytes of all layers' outputs for one row
 
 
@@ -127,10 +132,16 @@ def _compare(site: Site) -> Finding:
         if trees.flatten(run_steadily(site, same_inputs.cut(rows, detaches=False)), pieces[-1]) != containers:
             raise Unfit
     tolerance = tolerance_of([*tensors, *site.parameters[:1]], site.is_autocast)
-    rules, joined = [], []
+    rules, joined, numbers = [], [], {}
     for place, leaf in enumerate(whole):
         if isinstance(leaf, torch.Tensor):
-            joint, value = _find_joint(leaf, [(rows, each[place]) for rows, each in zip(cuts, pieces)], tolerance)
+            try:
+                joint, value = _find_joint(leaf, [(rows, each[place]) for rows, each in zip(cuts, pieces)], tolerance)
+            except UnknownNumber:
+                if site.learns:
+                    raise
+                numbers[place] = leaf.new_empty(leaf.shape)
+                continue
             rules.append(Rule(place, joint, leaf.dtype, leaf.device, leaf.requires_grad))
             joined.append(value)
         elif trees.is_plain(leaf) and any(each[place] != leaf for each in pieces):
@@ -138,7 +149,7 @@ def _compare(site: Site) -> Finding:
     if expected is not None and _differs(_gradient(joined, sources), expected, tolerance):
         raise Failed("the gradient of a row depends on the other rows")
     template = trees.rebuild(output, (leaf if trees.is_plain(leaf) else torch.empty(0) for leaf in whole))
-    return Finding(template, containers, rules, sum(sizes) // count)
+    return Finding(template, containers, rules, numbers, sum(sizes) // count)
 
 
 def is_cache(leaf: Any) -> bool:
@@ -161,15 +172,11 @@ def _check_leaves(leaves: list[Any]) -> None:
 
 def _check_graph(tensors: list[Any], sources: list[Any]) -> None:
     """A backward pass from a piece must end at the module's parameters and arguments."""
-    known, nodes, seen = set(map(id, sources)), [t.grad_fn for t in tensors], set()
-    while nodes:
-        if (node := nodes.pop()) is None or node in seen:
-            continue
-        seen.add(node)
+    known = set(map(id, sources))
+    for node in graphs.nodes_of(tensors):
         is_leaf = type(node).__name__ == "AccumulateGrad"
         if is_leaf and id(node.variable) not in known or type(node).__name__ == "DividedBackward":
             raise Failed("it uses a trained tensor that is neither its parameter nor its argument")
-        nodes += [each for each, _ in node.next_functions]
 
 
 def _gradient(tensors: list[Any], sources: list[Any]) -> Any:
@@ -185,7 +192,7 @@ def _gradient(tensors: list[Any], sources: list[Any]) -> Any:
 
 def _find_joint(whole: Any, pieces: list[tuple[range, Any]], tolerance: float) -> tuple[Joint, Any]:
     """Return the joint under which some pieces give a tensor, and its result."""
-    parts = [Part(rows, tuple(t.shape), t, [] if t.dim() else means.denominators(t) or []) for rows, t in pieces]
+    parts = [Part(rows, tuple(t.shape), t, [] if t.dim() else graphs.denominators(t) or []) for rows, t in pieces]
     dims = [dim for dim, sizes in enumerate(zip(whole.shape, parts[0].shape)) if sizes[0] != sizes[1]]
     joints = [Joint(Kind.ROWS, dims[0])] if dims else [Joint(Kind.SAME)]
     if whole.numel() == 1 and not dims:
@@ -200,7 +207,7 @@ def _find_joint(whole: Any, pieces: list[tuple[range, Any]], tolerance: float) -
         if value.shape == whole.shape and not _differs(_sample(value), _sample(whole), tolerance):
             return joint, value
     if whole.numel() == 1 and not parts[0].denominators:
-        raise Failed("it returns a number that is not known to be a sum or a mean over its rows")
+        raise UnknownNumber("it returns a number that is not known to be a sum or a mean over its rows")
     raise Unfit
 
 

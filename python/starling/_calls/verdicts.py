@@ -15,7 +15,7 @@ from .._session import verification
 from .._summing.traces import is_batch_norm
 from . import effects, trees, trial
 from .site import Site
-from .timers import TIMED_CALLS, Timer
+from .timers import Timer
 
 ATTEMPTS = 2  # to observe a call without effects; the first may fill a cache
 TRIALS = 8  # that may be inconclusive
@@ -54,8 +54,8 @@ class Verdict:
 
     @property
     def is_timed(self) -> bool:
-        """Whether the current call stays whole, and so shows the time of one machine."""
-        return self._calls <= TIMED_CALLS and not verification.is_wanted()
+        """Whether the current call is the first after the trial. It stays whole, to show the time of one machine."""
+        return self._calls == 1 and not verification.is_wanted()
 
     def is_regular(self, step: int) -> bool:
         """Count a call without gradients, and report whether the last step had one too, unlike an evaluation."""
@@ -104,7 +104,7 @@ class Verdict:
         with overhead, calls.eagerly():
             site.keep()
             seen = effects.observe(site, args, options, partial(_as_script, run))
-            if seen.effect and self._attempts >= ATTEMPTS:
+            if seen.effect == effects.ARGUMENTS or seen.effect and self._attempts >= ATTEMPTS:
                 self.reject(seen.effect)
             elif not seen.effect:
                 self._judge(site, seen, has_drawn=not all(map(torch.equal, before, site.random_numbers())))

@@ -27,7 +27,9 @@ def obstacle_of(model: Any, start: Start) -> str:
     return refusals.FEW_ROWS.format(needed, rows) if rows < needed else ""
 
 
-def begin(mesh: Mesh, model: Any, engine: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: bool) -> Steps:
+def begin(
+    mesh: Mesh, model: Any, engine: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: bool
+) -> Steps:
     """Return the steps of a model in the run. engine is that of DeepSpeed, or None."""
     if not mesh.session.clock.reading.sharing:
         refuse(refusals.NO_SHARING)

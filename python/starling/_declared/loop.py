@@ -13,8 +13,6 @@ import torch
 
 from .._agent import board
 from .._auto import command
-from .._unedited.joining import join as join_run
-from .._unedited.loop import Loop as CallsLoop
 from .._clock.overhead import overhead
 from .._hooks import backward, fetching, gradients, step
 from .._hooks.patches import around
@@ -24,6 +22,8 @@ from .._session.stopping import Stopped
 from .._summing import ranks
 from .._summing.replica import parameters_of
 from .._summing.scales import scaler_class
+from .._unedited.joining import join as join_run
+from .._unedited.loop import Loop as CallsLoop
 from . import joining, refusals
 from .batches import Batches, Reader
 from .engines import Engines
@@ -47,7 +47,9 @@ class Loop:
         self._is_sum = is_sum
         self._rival = calls
         calls.defers = True
-        self._outside: int | None = None  # the nanoseconds of its first batch outside the model, until its backward pass
+        self._outside: int | None = (
+            None  # the nanoseconds of its first batch outside the model, until its backward pass
+        )
         self._batches = Batches(overhead.of(self._before_batch))
         self._calls = Calls()
         self._doubts = Doubts(self._give_up)

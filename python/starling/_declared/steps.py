@@ -92,7 +92,12 @@ class Steps:
         self.begin()
         self._course.count_batch()
         step = self._step
-        if not isinstance(step, SharedStep) or self._turns.steps < self._timed_steps or is_ahead and step.answer.closing:
+        if (
+            not isinstance(step, SharedStep)
+            or self._turns.steps < self._timed_steps
+            or is_ahead
+            and step.answer.closing
+        ):
             return whole(size)
         if step.is_audited:
             return whole(size)

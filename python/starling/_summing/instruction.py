@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum, IntEnum
 from typing import Any, NamedTuple
 
@@ -79,7 +80,7 @@ class Instruction(NamedTuple):
     task: range = range(0)  # parts of the batch
     calls: list[list[int]] | None = None  # the rows of each forward pass; they replace task, but are as many
     trims: bool = False  # the calls drop their padding
-    cuts: list[Cut] = []  # if the loop divides calls
+    cuts: Sequence[Cut] = ()  # if the loop divides calls
     head: Head = Head()
     give: bool = False  # another peer needs the state after the step
     own_data: bool = False  # the same index may mean another sample at other peers

@@ -113,6 +113,7 @@ class SharedStep(Step):
         self.tally: Callable[[], list[float]] = list  # returns further figures of the task that has ended
         self.tallies: list[float] = []  # their sums, if there is a sum
         self.fingerprint: list[float] = []  # of the batch, for a comparison with the other peers
+        self.is_timed = True  # the time of its task shows this peer's speed
         self.division = 0  # a hash of the calls that the gradient has divided
         self.completion: Callable[[], None] | None = None  # replaces finish in a loop that divides calls
         self.gradient: Any = None  # a sample of the batch's, in a verification
@@ -360,12 +361,12 @@ class SharedStep(Step):
         # Where no peer can repeat the task, an overflow must reach all scalers.
         overflows = not self.batch.layout.repeats and (self._scale.exists or self._replica.has_scaler())
         is_faulty = not self._upload.is_finite and not overflows or self._deviates or self._left > 0
-        is_timed = self._parts == len(self.answer.task) and not self._left and not self._surplus
+        is_timed = self.is_timed and self._parts == len(self.answer.task) and not self._left and not self._surplus
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
         fields: dict[str, Any] = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
         if self.division:
-            fields.update(division=self.division, lone=round(self._lone * slowdown.factor()))
+            fields.update(division=self.division, lone=round(self._lone * slowdown.factor()) if is_timed else 0)
         if self.fingerprint and self._auditor:
             fields["batch"] = self.fingerprint
         self._has_overflowed = not self._deviates and not self._left

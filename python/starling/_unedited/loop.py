@@ -126,7 +126,8 @@ class Loop(Listener):
     def after_call(self, site: Site, verdict: Verdict) -> None:
         if self._steps is None:
             self._verdicts.add(verdict)
-        if verdict.why:
+        is_short_batch = site.rows == 1 and self._steps is not None and self._steps.divided.divisible
+        if verdict.why and not is_short_batch:
             self._reasons.setdefault(f"{type(site.module).__name__}, because {verdict.why}", False)
             self._tell_reasons()
 

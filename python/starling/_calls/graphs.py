@@ -1,11 +1,9 @@
-"""Finds out over how many terms a model has averaged its loss, from the operations that autograd has recorded.
-
-The rows of a batch may have unequal numbers of labels, so a mean of the pieces' means would not be that of the batch.
-"""
+"""Reads the operations that autograd has recorded in a call."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from typing import Any
 
 MEAN = 1  # the value of reduction in PyTorch's losses
@@ -17,8 +15,22 @@ class _Unknown(Exception):
     """The loss is no linear function of sums and means."""
 
 
+def nodes_of(outputs: Iterable[Any], inputs: Iterable[Any] = ()) -> set[Any]:
+    """Return the operations that have led to the tensors among some outputs, since some inputs."""
+    earlier = {None, *(tensor.grad_fn for tensor in inputs)}
+    nodes, left = set(), [getattr(leaf, "grad_fn", None) for leaf in outputs]
+    while left:
+        if (node := left.pop()) not in earlier and node not in nodes:
+            nodes.add(node)
+            left += [each for each, _ in node.next_functions]
+    return nodes
+
+
 def denominators(loss: Any) -> list[float] | None:
-    """Return the divisor of each sum in a scalar, up to a constant factor, or None if that is unknown."""
+    """Return the divisor of each sum in a scalar, up to a constant factor, or None if that is unknown.
+
+    The rows of a batch may have unequal numbers of labels, so a mean of the pieces' means would not be the batch's.
+    """
     try:
         return _of_node(loss.grad_fn, MAX_DEPTH)
     except (_Unknown, AttributeError):

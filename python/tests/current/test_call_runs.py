@@ -1,0 +1,68 @@
+"""Plain loops without edits or options on real peers, whose calls are divided."""
+
+import json
+
+import pytest
+from launched import alone, launch, results
+
+pytestmark = pytest.mark.slow
+SHARED = "--set=train.batches=shared --set=train.min_bits=32"  # however busy the machine is
+
+
+def assert_lone(peer, expected):
+    assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
+    assert peer["losses"] == pytest.approx(expected["losses"], abs=1e-5)
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "chain",
+        *(pytest.param(each, marks=pytest.mark.long) for each in ("gan", "logits_now_and_then", "teacher")),
+    ],
+)
+@pytest.mark.parametrize("option", ["", pytest.param("--loss=sum", marks=pytest.mark.long)])
+def test_two_peers_divide_the_rows_and_have_the_lone_losses(tmp_path, words, option):
+    output = launch(tmp_path, f"calls.py {words} long paced", f"--peers=2 {SHARED} {option}")
+    expected = alone(tmp_path, f"calls.py {words} long")
+    assert "method     exact" in output and "warning" not in output, output
+    for peer in results(tmp_path):
+        assert_lone(peer, expected)
+    assert sum(peer["rows"] for peer in results(tmp_path)) < 1.3 * expected["rows"]
+
+
+def test_three_unequal_peers_lose_no_sample_with_a_killed_one(tmp_path):
+    output = launch(tmp_path, "calls.py accumulation paced dies", f"--peers=3 {SHARED}")
+    expected = alone(tmp_path, "calls.py accumulation")
+    assert "method     exact" in output and "missing" not in output and len(results(tmp_path)) == 2, output
+    for peer in results(tmp_path):
+        assert_lone(peer, expected)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("words", "line"),
+    [("lone_call", "method     exact"), ("other_branch", "has made other calls"), ("other_labels", "have other data")],
+)
+def test_a_peer_that_differs_does_not_spoil_the_speakers_model(tmp_path, words, line):
+    output = launch(tmp_path, f"calls.py {words} paced", f"--peers=2 {SHARED}")
+    assert line in output, output
+    assert_lone(json.loads((tmp_path / "result.json").read_text()), alone(tmp_path, f"calls.py {words}"))
+
+
+@pytest.mark.long
+def test_peers_whose_calls_are_too_short_to_divide_train_alone_with_the_same_result(tmp_path):
+    output = launch(tmp_path, "calls.py classes long")
+    assert output.count("the fastest peer trains at its own speed") == 1 and "warning" not in output, output
+    assert_lone(json.loads((tmp_path / "result.json").read_text()), alone(tmp_path, "calls.py classes long"))
+
+
+@pytest.mark.long
+def test_verify_compares_divided_calls(tmp_path):
+    assert "which is rounding" in launch(tmp_path, "calls.py dropout long paced", "--peers=2 --verify")
+
+
+@pytest.mark.long
+def test_a_run_that_shares_no_batches_names_the_edits(tmp_path):
+    output = launch(tmp_path, "calls.py classes", "--peers=2 --set=train.batches=whole", code=6)
+    assert "needs peers that share batches" in output and "starling.wrap(optimizer, model)" in output, output
