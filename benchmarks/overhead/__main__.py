@@ -6,9 +6,9 @@ The loop sleeps in place of computing. The rows vary its weights, its tensors an
 
   alone   the script by itself
   ddp     under torchrun
-  shared  under starling run --loss mean, with train.batches=shared
+  shared  under starling run, with train.batches=shared
   exact   likewise, with train.min_bits=32
-  new     under starling run --loss mean, with a new run's settings
+  new     under starling run, with a new run's settings
 
 The arms of a row take turns, so that a drift in the machine's speed affects all alike. A step's time is the median
 after the first ten steps. The true speed-up compares the wall times of all steps but the first two, because the peers
@@ -46,7 +46,7 @@ def command_of(arm: str, script: list[str], options: argparse.Namespace) -> list
         torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1"]
         return [*torchrun, f"--nproc-per-node={options.peers}", *script]
     settings = [f"--set={setting}" for setting in SETTINGS[arm] + options.set]
-    launcher = [options.binary, "run", f"--peers={options.peers}", "--no-boot", "--http=", "--loss=mean"]
+    launcher = [options.binary, "run", f"--peers={options.peers}", "--no-boot", "--http="]
     return [*launcher, *settings, "--", sys.executable, *script]
 
 

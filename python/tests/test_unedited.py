@@ -18,7 +18,7 @@ def test_every_epoch_has_a_batch_and_the_rate_of_the_run(tmp_path, monkeypatch, 
     with clocked(tmp_path, monkeypatch, advance, start) as run:
         model, optimizer, loader = join()
         schedule = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5)
-        passes = Unedited(optimizer.mesh, loader, 8, splits=False)
+        passes = Unedited(optimizer.mesh, loader, 8)
         epochs = set()
         for epoch in range(8):
             for batch in passes.next_epoch(loader.__iter__):

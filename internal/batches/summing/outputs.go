@@ -155,7 +155,7 @@ func (m *Machine) answerExchange() {
 	}
 	answer := make(Outputs, len(w.From))
 	for i, id := range w.From {
-		if l := m.peer(id); l != nil && !l.Standing.IsExcluded() {
+		if l := m.peer(id); l != nil && l.isProven() {
 			answer[i] = l.outputs.take(w.CallID)
 		}
 	}
@@ -170,5 +170,12 @@ func (m *Machine) expects(l *link, id CallID) bool {
 	o := &l.outputs
 	isElsewhere := o.latest.Step >= id.Step && o.complete[o.latest] != nil
 	isWorking := l != m.self && l.Phase != Absent && !l.silent && o.lateIn != id.Step+1
-	return isWorking && o.complete[id] == nil && !isElsewhere
+	return isWorking && l.isProven() && o.complete[id] == nil && !isElsewhere
+}
+
+// isProven reports whether a peer's outputs may enter the loss of the others. An audit that outvotes the peer later in
+// the step could not undo that.
+func (l *link) isProven() bool {
+	isInDoubt := l.Standing.IsNew() || l.Standing.IsDoubted() || l.Standing.IsExcluded()
+	return l.Offer.Audits == "" || !isInDoubt
 }

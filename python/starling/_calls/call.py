@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import partial
 from typing import Any, NamedTuple, Protocol
 
@@ -78,6 +78,7 @@ class Call:
         self._shares = self._shares_of(cuts)
         self.inputs = fingerprint.of_call(site.leaves) if cuts else []
         self.is_common = self.is_divided  # all peers have seen the same bits in its output
+        self.is_unique = False  # pieces have arrived, and all were for other inputs
         self._passes: dict[range, Pass] = {}  # this peer's own, until its backward pass
         self._totals: list[float] = []  # the denominator of each mean
 
@@ -203,21 +204,18 @@ class Call:
             others = [share for share in self._shares if not share.is_own and share.peer is not None]
             peers = [share.peer for share in others if share.peer is not None]
             arrived = self._course.exchange(f"{self.name} {what}", next(iter(pieces.values()), None), peers)
-            for share, piece in zip(others, arrived):
-                if piece and piece.rows == share.rows and self._is_usable(piece, len(kinds)):
+            fitting = [
+                piece if piece and fingerprint.are_same(piece.inputs, self.inputs) else None for piece in arrived
+            ]
+            self.is_unique |= any(arrived) and not any(fitting)
+            for share, piece in zip(others, fitting):
+                if piece and piece.rows == share.rows and _is_usable(piece, len(kinds)):
                     pieces[share.rows] = piece._replace(parts=piece.parts and list(map(_moved, piece.parts, kinds)))
         self.is_common &= len(pieces) == len(self._shares)
         results = [(pieces.get(share.rows) or attempt(share)).parts for share in self._shares]
         if None in results:
             raise Unfit
         return [parts for parts in results if parts is not None]
-
-    def _is_usable(self, piece: Piece, count: int) -> bool:
-        """A value that is not finite may come from a broken peer, so this one computes it again."""
-        parts = [part for part in piece.parts or () if part.value is not None and part.denominators[:1] != [0]]
-        is_complete = piece.parts is None or len(piece.parts) == count
-        is_finite = all(not part.value.isnan().any() for part in parts)
-        return is_complete and is_finite and fingerprint.are_same(piece.inputs, self.inputs)
 
     def _fetch(self, index: int, own: dict[range, Any]) -> Any:
         """Return the values of a deferred output."""
@@ -241,12 +239,10 @@ class Call:
 
     def backward(self, rows: range, upstream: Sequence[Any]) -> list[Any]:
         """Add the gradient of some rows to the parameters, and return those of their sources, which may be None."""
-        with ExitStack() as stack:
-            if (result := self._passes.pop(rows, None)) is not None:
-                stack.enter_context(self._timing(self._verdict.backward, rows))
-            else:
-                with self._repeating():
-                    result = self._pass(rows)
+        kept = self._passes.pop(rows, None)
+        with nullcontext() if kept else self._repeating():
+            result = kept or self._pass(rows)
+        with self._timing(self._verdict.backward, rows) if kept else nullcontext():
             if roots := self._roots(result, upstream):
                 torch.autograd.backward(*zip(*roots))
         return [source.grad for source in result.sources]
@@ -309,8 +305,9 @@ class Divided(torch.autograd.Function):
     """The node of a call in the script's graph. Autograd keeps the arguments, and so frees them as on one machine."""
 
     @staticmethod
-    def forward(ctx: Any, call: Call, values: list[Any], *tensors: Any) -> Any:
-        """The tensors are the call's arguments, and then its trained parameters."""
+    def forward(ctx: Any, *args: Any, **_: Any) -> Any:
+        """It gets a call, a list of its outputs, the tensors among its arguments, and its trained parameters."""
+        call, values = args[:2]
         arguments = call.site.tensors
         ctx.set_materialize_grads(False)
         ctx.save_for_backward(*arguments)
@@ -332,6 +329,13 @@ class Divided(torch.autograd.Function):
 
 def _ends(parts: range) -> tuple[int, int]:
     return parts.start, parts.stop
+
+
+def _is_usable(piece: Piece, count: int) -> bool:
+    """A value that is not a number may come from a broken peer, so this one computes it again."""
+    parts = [part for part in piece.parts or () if part.value is not None and part.denominators[:1] != [0]]
+    is_complete = piece.parts is None or len(piece.parts) == count
+    return is_complete and not any(part.value.isnan().any() for part in parts)
 
 
 def _moved(part: Part, kind: tuple[Any, Any]) -> Part:

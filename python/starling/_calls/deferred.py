@@ -26,7 +26,7 @@ class Deferred(torch.Tensor):
     @staticmethod
     def of(placeholder: Any, fetch: Callable[[], Any]) -> Deferred:
         """The placeholder has the shape of the values, and gets their gradient."""
-        deferred = placeholder.as_subclass(Deferred)
+        deferred: Deferred = placeholder.as_subclass(Deferred)
         deferred._fetch = fetch
         deferred._tensor = placeholder
         return deferred
@@ -60,8 +60,9 @@ def resolved(value: Any) -> Any:
 
 class _Filled(torch.autograd.Function):
     @staticmethod
-    def forward(ctx: Any, placeholder: Any, values: list[Any]) -> Any:
-        return values.pop()
+    def forward(ctx: Any, *args: Any, **_: Any) -> Any:
+        """It gets a placeholder, and a list with the values."""
+        return args[1].pop()
 
     @staticmethod
     def backward(ctx: Any, *gradients: Any) -> Any:

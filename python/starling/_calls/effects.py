@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 from torch.autograd.function import BackwardCFunction
-from torch.overrides import TorchFunctionMode
 
+from .._hooks import calls
 from .._summing.traces import LIBRARIES, OF_EVERY_MODULE, is_batch_norm
 from . import graphs, trees
 from .site import Site
@@ -56,7 +56,8 @@ def observe(site: Site, args: tuple[Any, ...], options: dict[str, Any], run: Cal
     """Run a call with the script's own arguments."""
     state, numbers, versions = _state_of(site), _host_numbers(), list(map(_version, site.tensors))
     arguments = [_describe(each, MAX_DEPTH) for each in (*args, *options.values())]
-    with _Results() as results, torch.autograd.graph.saved_tensors_hooks(results.pack, _unpack):
+    results = _Results()
+    with results, torch.autograd.graph.saved_tensors_hooks(results.pack, _unpack):
         output = run()
     returns = next((i for i, each in enumerate(args) if each is output and isinstance(each, dict)), None)
     pairs = enumerate(zip(arguments, (*args, *options.values())))
@@ -78,7 +79,7 @@ def _unpack(tensor: Any) -> Any:
     return tensor
 
 
-class _Results(TorchFunctionMode):
+class _Results(calls.FunctionMode):
     """Refers weakly to each tensor that PyTorch returns."""
 
     def __init__(self) -> None:

@@ -18,7 +18,8 @@ class _Unknown(Exception):
 def nodes_of(outputs: Iterable[Any], inputs: Iterable[Any] = ()) -> set[Any]:
     """Return the operations that have led to the tensors among some outputs, since some inputs."""
     earlier = {None, *(tensor.grad_fn for tensor in inputs)}
-    nodes, left = set(), [getattr(leaf, "grad_fn", None) for leaf in outputs]
+    nodes: set[Any] = set()
+    left: list[Any] = [getattr(leaf, "grad_fn", None) for leaf in outputs]
     while left:
         if (node := left.pop()) not in earlier and node not in nodes:
             nodes.add(node)

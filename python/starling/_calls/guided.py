@@ -10,10 +10,10 @@ from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from .divider import Divider, Listener
 from .site import Site
-from .steps import Steps, layout_of, prepare
+from .steps import OTHER_INPUTS, Steps, layout_of, prepare
 from .verdicts import Verdict
 
-PATIENCE = 3  # shared steps in which no call is divided or tried
+PATIENCE = 3  # shared steps in a row that cannot be divided
 WHOLE = Piece(0, range(1), 1)  # the loop trains this, whatever its task is
 
 
@@ -40,12 +40,16 @@ class Guided(Listener):
         self._divider.steps = self._steps
         self._why = "it calls no module"  # the last outermost call has stayed whole
         self._progress = 0  # the calls that were divided or tried before the last shared step
+        self._differences = 0  # the last steps, as far as each had other inputs than those of the other peers
         self._idle = 0  # shared steps without any
 
     def begin(self, batch: Batch, whole: bool = False) -> Step:
         """Replace Sharing.begin. The step has a layout of its own."""
         if self._idle >= PATIENCE or not self._divider.works:
             self._sharing.decline(f"a step has one micro-batch, and {self._why}")
+        self._differences = self._differences + 1 if self._steps.has_other_inputs else 0
+        if self._differences >= PATIENCE:
+            self._sharing.decline(OTHER_INPUTS)
         step = self._steps.begin(batch._replace(layout=self._layout), whole)
         if isinstance(step, SharedStep):
             step.seed(WHOLE)

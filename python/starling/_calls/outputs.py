@@ -50,11 +50,13 @@ class Piece(NamedTuple):
 def encode(piece: Piece) -> bytearray:
     """Return the length of a head, that head in JSON, and the values of the tensors."""
     values = [part.value.detach() for part in piece.parts or () if part.value is not None]
-    parts = piece.parts and [
+    parts: Any = [
         [part.shape, None if part.value is None else str(part.value.dtype).removeprefix("torch."), part.denominators]
-        for part in piece.parts
+        for part in piece.parts or ()
     ]
-    head = json.dumps([piece.rows.start, piece.rows.stop, piece.inputs, parts]).encode()
+    head = json.dumps(
+        [piece.rows.start, piece.rows.stop, piece.inputs, None if piece.parts is None else parts]
+    ).encode()
     at = _aligned(_LENGTH.size + len(head))
     data = bytearray(at + sum(_aligned(value.numel() * value.element_size()) for value in values))
     data[: _LENGTH.size + len(head)] = _LENGTH.pack(len(head)) + head

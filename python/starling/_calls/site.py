@@ -12,6 +12,8 @@ import torch
 
 from . import trees
 
+_TORCH: Any = torch  # the stubs of old versions lack some functions of autocast
+
 
 class Site:
     """The rows are the first dimension of its first tensor. Any tensor or list of that length may have them."""
@@ -101,7 +103,7 @@ class Site:
             stack.enter_context(torch.set_grad_enabled(self.learns))
             if self._autocast is not None or _autocast_of(self.device) is not None:
                 is_on = self._autocast is not None
-                stack.enter_context(torch.autocast(self.device.type, self._autocast, is_on, cache_enabled=False))
+                stack.enter_context(_TORCH.autocast(self.device.type, self._autocast, is_on, cache_enabled=False))
             yield
 
     @contextmanager
@@ -138,7 +140,7 @@ def _length(leaf: Any) -> int | None:
     return len(leaf) if type(leaf) is list or isinstance(leaf, torch.Tensor) and leaf.dim() else None
 
 
-def _kind_of(leaf: Any) -> Hashable:
+def _kind_of(leaf: Any) -> Any:
     if isinstance(leaf, torch.Tensor):
         return leaf.dim(), leaf.dtype, leaf.requires_grad
     return leaf if leaf is None or isinstance(leaf, (bool, str)) else type(leaf)
@@ -147,7 +149,7 @@ def _kind_of(leaf: Any) -> Hashable:
 def _autocast_of(device: Any) -> Any:
     """Return the type to which a device casts, or None."""
     if hasattr(torch, "get_autocast_dtype"):  # since version 2.4
-        is_on = torch.amp.is_autocast_available(device.type) and torch.is_autocast_enabled(device.type)
+        is_on = _TORCH.amp.is_autocast_available(device.type) and _TORCH.is_autocast_enabled(device.type)
         return torch.get_autocast_dtype(device.type) if is_on else None
     if device.type == "cpu":
         return torch.get_autocast_cpu_dtype() if torch.is_autocast_cpu_enabled() else None

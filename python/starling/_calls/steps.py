@@ -28,6 +28,9 @@ from .verdicts import Verdict
 MAX_PARTS = 4096  # of a step; each needs a value in the vector
 AUDITED_ROWS = 2
 EXACT_INTEGERS = 1 << 24  # in float32
+OTHER_INPUTS = (
+    "its model gets other inputs than those of the other peers; give all the same files, and each generator a seed"
+)
 
 
 def layout_of(rows: int) -> Layout:
@@ -57,6 +60,7 @@ class Steps:
         self.divisible = 0  # the calls with a gradient that could be divided
         self.applies_other_sums = True  # those of peers that have divided other calls
         self.has_differed = False  # it has refused one of those
+        self.has_other_inputs = False  # than any other peer, in the last sum
         self.is_trying = False  # a call of the step has been observed or timed, so its time is not the usual one
         self._position = 0  # of the latest step on the run's clock
         self._cuts: Sequence[Cut] = ()  # of its calls
@@ -210,6 +214,9 @@ class Steps:
     def _submit(self, step: SharedStep, kept: Gradients) -> None:
         """Submit this peer's task, and then any of a late peer. Without a fitting sum, compute the whole gradient."""
         names = " ".join(call.name.rpartition(" ")[0] for call, _ in self._propagated)  # without their counts
+        self.has_other_inputs = any(call.is_unique for call, _ in self._propagated)
+        if self.has_other_inputs:  # then no other peer's gradient fits its own
+            names += self._mesh.peer
         step.division = division = 1 + zlib.crc32(names.encode()) % (EXACT_INTEGERS - 1)
         step.tally = lambda: [division] if 0 in step.answer.task else []
         step.is_timed = not self.is_trying

@@ -7,7 +7,6 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, NamedTuple
 
 import torch
-from torch.overrides import TorchFunctionMode
 
 from .._hooks import calls, gradients
 from .._summing import sketch
@@ -54,7 +53,7 @@ class Finding(NamedTuple):
     activations: int  # the bytes of all layers' outputs for one row
 
 
-class _NoDropout(TorchFunctionMode):
+class _NoDropout(calls.FunctionMode):
     """A model may pass its rate to a function, and not store it in a layer."""
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
@@ -98,9 +97,8 @@ def score(tensors: list[Any]) -> Any:
 
 def conduct(site: Site) -> Finding:
     """Run the first rows of a call together and in two pieces, and undo what that has changed."""
-    with gradients.unwatched(), ExitStack() as stack:
-        stack.callback(Snapshot(site.module).restore)
-        stack.enter_context(steady(site))
+    with gradients.unwatched(), steady(site):
+        snapshot = Snapshot(site.module)
         try:
             return _compare(site)
         except Failed:
@@ -110,6 +108,8 @@ def conduct(site: Site) -> Finding:
         except Exception as error:  # noqa: BLE001 (a model can fail in any way)
             cause = str(error).partition("\n")[0][:100]
             raise Failed(f"it fails on a part of its rows ({type(error).__name__}: {cause})") from None
+        finally:
+            snapshot.restore()
 
 
 def _compare(site: Site) -> Finding:

@@ -142,7 +142,7 @@ def _deferred(site: Site, finding: trial.Finding, leaves: list[Any]) -> set[int]
     room = max(SMALL, weights, finding.activations * site.rows // ACTIVATIONS)
     room -= sum(site.leaves[i].numel() * _width(site.leaves[i]) for i in site.sources)  # their gradients
     deferred = set()
-    for rule in sorted(finding.rules, key=lambda rule: leaves[rule.place].numel()):
+    for rule in sorted(finding.rules, key=lambda rule: int(leaves[rule.place].numel())):
         room -= leaves[rule.place].numel() * _width(leaves[rule.place])
         if room < 0:
             deferred.add(rule.place)

@@ -42,9 +42,10 @@ FEWER_ROWS = "starling: with --loss, a batch has only this peer's rows, so the l
 class Loop:
     """The training loop of one process."""
 
-    def __init__(self, is_sum: bool, calls: CallsLoop) -> None:
+    def __init__(self, is_sum: bool, calls: CallsLoop, may_attach: Callable[[], bool] = command.may_attach) -> None:
         """calls takes over if it can divide the model's calls, unless most of a step is spent outside them."""
         self._is_sum = is_sum
+        self._may_attach = may_attach
         self._rival = calls
         calls.defers = True
         self._outside: int | None = (
@@ -72,7 +73,7 @@ class Loop:
         gradients.release()
 
     def _applies(self) -> bool:
-        return not self._is_aside and not fetching.is_worker() and command.may_attach()
+        return not self._is_aside and not fetching.is_worker() and self._may_attach()
 
     # Loaders.
 

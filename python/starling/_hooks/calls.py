@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 
@@ -13,7 +13,13 @@ from .hook import Hook
 
 CALL = Hook("divide the calls of a model", "each peer computes all rows; use a tested version of PyTorch, or --loss")
 
-_COMPILER: Any = torch.compiler if hasattr(getattr(torch, "compiler", None), "is_compiling") else torch._utils
+_TORCH: Any = torch  # its stubs lack what is private, and in old versions the compiler
+_COMPILER = _TORCH.compiler if hasattr(getattr(torch, "compiler", None), "is_compiling") else _TORCH._utils
+
+if TYPE_CHECKING:
+    FunctionMode = nullcontext[Any]
+else:
+    FunctionMode = torch.overrides.TorchFunctionMode  # a context that gets each call of PyTorch's functions
 
 Handler = Callable[[Callable[..., Any], Any, tuple[Any, ...], dict[str, Any]], Any]
 
@@ -61,14 +67,12 @@ def is_compiling() -> bool:
 
 def _is_transformed() -> bool:
     """Report whether PyTorch traces or vectorises the current code, or repeats it for a backward pass."""
-    core: Any = torch._C
-    return bool(core._are_functorch_transforms_active() or core._is_tracing() or is_in_backward())
+    return bool(_TORCH._C._are_functorch_transforms_active() or _TORCH._C._is_tracing() or is_in_backward())
 
 
 def is_in_backward() -> bool:
     """Report whether this thread is running a backward pass."""
-    core: Any = torch._C
-    return bool(core._current_graph_task_id() != -1)
+    return bool(_TORCH._C._current_graph_task_id() != -1)
 
 
 def is_checkpointed() -> bool:
@@ -82,13 +86,14 @@ def is_checkpointed() -> bool:
 
 def is_plain_backward() -> bool:
     """Report whether the current backward pass adds to the gradients of all leaves, unlike torch.autograd.grad."""
-    return bool(torch.autograd._is_checkpoint_valid())
+    return bool(_TORCH.autograd._is_checkpoint_valid())
 
 
 def eagerly() -> AbstractContextManager[Any]:
     """Return a context in which compiled modules run as they are written. PyTorch has that since version 2.6."""
-    stance = getattr(torch.compiler, "set_stance", None)
-    return stance("force_eager") if stance else nullcontext()
+    stance = getattr(_TORCH.compiler, "set_stance", None)
+    context: AbstractContextManager[Any] = stance("force_eager") if stance else nullcontext()
+    return context
 
 
 def make_parameter(tensor: Any) -> None:

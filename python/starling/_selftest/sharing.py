@@ -13,6 +13,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 from .._declared.loop import Loop
 from .._summing import codes
+from .._unedited.loop import Loop as CallsLoop
 from ..mesh import Mesh
 from .plan import Values, receive, save
 
@@ -25,7 +26,7 @@ def train(folder: pathlib.Path, device: torch.device) -> None:
     save(folder, "reference", _weights(_trained(torch.device("cpu"))[0]))
     save(folder, "codes", {str(bits): _coding_error(bits, device) for bits in (16, codes.LEVELS, codes.SQUARES)})
     os.environ["STARLING_SOCKET"] = str(receive(folder, "agent-second")["socket"])
-    Loop(is_sum=False, may_attach=lambda: True).install()  # although this process has joined other runs by itself
+    Loop(False, CallsLoop(), may_attach=lambda: True).install()  # although this process has joined other runs by itself
     model, rows = _trained(device)
     if Mesh.current is None or not Mesh.current.active:
         raise RuntimeError("the loop has not joined its run")

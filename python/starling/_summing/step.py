@@ -100,6 +100,7 @@ class SharedStep(Step):
         self._buffers = clone_all(replica.buffers())
         self._began: int | None = None  # times are those of Overhead.script_time
         self._work = 0  # of the current task
+        self._lone = 0  # see count
         self._share: float | None = None
         self._noise = comparison.Noise(session.generators)
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece

@@ -17,6 +17,8 @@ from ..mesh import Mesh
 
 log = logging.getLogger("starling")
 
+OTHER_CALLS = "its script makes other calls than those of the other peers; let no branch depend on the host or the time"
+
 
 class Steps:
     """Begins a step on demand, and gives the agent its turn before the next."""
@@ -70,10 +72,8 @@ class Steps:
         if self.divided.has_differed and not self._is_apart:
             self._is_apart = True
             self.sharing.close()
-            log.warning(
-                "this peer's script has made other calls than those of the others, so it trains on alone: "
-                "let no branch depend on the host, the time, or a generator without a seed"
-            )
+            why = divided.OTHER_INPUTS if self.divided.has_other_inputs else OTHER_CALLS
+            log.warning("this peer trains on alone, because %s", why)
         batch = Batch(self._layout, self._turns.steps, 0, 1)
         self._step = self.divided.begin(batch, whole=self._is_apart or not self.divided.divisible)
 

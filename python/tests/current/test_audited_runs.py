@@ -7,8 +7,8 @@ import pytest
 from launched import alone, launch
 
 pytestmark = pytest.mark.slow
-LOOPS = ["trainer", *(pytest.param(loop, marks=pytest.mark.long) for loop in ("declared", "accumulate"))]
-LONG_LOOPS = [pytest.param(loop, marks=pytest.mark.long) for loop in ("trainer", "declared", "accumulate")]
+LOOPS = ["trainer", *(pytest.param(loop, marks=pytest.mark.long) for loop in ("declared", "accumulate", "plain"))]
+LONG_LOOPS = [pytest.param(loop, marks=pytest.mark.long) for loop in ("trainer", "declared", "accumulate", "plain")]
 
 
 def run(folder, loop, words, peers=2, code=0):
@@ -69,6 +69,9 @@ def test_the_run_has_the_first_hosts_weights_and_no_loss_scale(tmp_path, loop):
 )
 def test_there_is_no_false_alarm(tmp_path, loop, words, verdicts):
     output = run(tmp_path, loop, words)
+    if loop == "plain" and words == "augments":  # its peers must have the same inputs
+        assert warnings(output) and all("gets other inputs" in line for line in warnings(output)), output
+        return
     assert not warnings(output) and method(output).partition(":")[0] in verdicts, output
 
 

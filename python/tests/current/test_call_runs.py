@@ -18,7 +18,7 @@ def assert_lone(peer, expected):
     "words",
     [
         "chain",
-        *(pytest.param(each, marks=pytest.mark.long) for each in ("gan", "logits_now_and_then", "teacher")),
+        *(pytest.param(each, marks=pytest.mark.long) for each in ("gan", "logits_now_and_then", "teacher", "compiled")),
     ],
 )
 @pytest.mark.parametrize("option", ["", pytest.param("--loss=sum", marks=pytest.mark.long)])
@@ -28,7 +28,7 @@ def test_two_peers_divide_the_rows_and_have_the_lone_losses(tmp_path, words, opt
     assert "method     exact" in output and "warning" not in output, output
     for peer in results(tmp_path):
         assert_lone(peer, expected)
-    assert sum(peer["rows"] for peer in results(tmp_path)) < 1.3 * expected["rows"]
+    assert sum(peer["rows"] for peer in results(tmp_path)) <= 1.3 * expected["rows"]
 
 
 def test_three_unequal_peers_lose_no_sample_with_a_killed_one(tmp_path):
@@ -42,7 +42,12 @@ def test_three_unequal_peers_lose_no_sample_with_a_killed_one(tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("words", "line"),
-    [("lone_call", "method     exact"), ("other_branch", "has made other calls"), ("other_labels", "have other data")],
+    [
+        ("lone_call", "method     exact"),
+        ("other_branch", "makes other calls"),
+        ("other_inputs", "gets other inputs"),
+        ("other_labels", "have other data"),
+    ],
 )
 def test_a_peer_that_differs_does_not_spoil_the_speakers_model(tmp_path, words, line):
     output = launch(tmp_path, f"calls.py {words} paced", f"--peers=2 {SHARED}")

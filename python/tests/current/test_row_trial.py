@@ -176,9 +176,11 @@ def test_a_second_loss_gets_its_own_trial_and_the_first_stays_divided(run):
     assert splits(shared) and shared.shapes[-1][0] < 4
 
 
-def test_a_single_micro_batch_that_fails_ends_the_sharing(run, caplog):
-    run(always((0, 1), (1, 3)), COUPLED["in-batch negatives"], gradient_accumulation_steps=1, max_steps=3)
-    assert "does not share its batches: a step has one micro-batch, and the gradients" in caplog.text
+def test_a_single_micro_batch_that_fails_has_its_calls_divided(run, caplog):
+    options = {"gradient_accumulation_steps": 1, "max_steps": 9}
+    shared = run(always((0, 1), (1, 3)), COUPLED["in-batch negatives"], **options)
+    assert_same(shared, run(None, COUPLED["in-batch negatives"], **options))
+    assert shared.messages[-1]["batch"]["calls"] and "does not share" not in caplog.text
 
 
 class Meter:

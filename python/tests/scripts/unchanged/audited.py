@@ -82,7 +82,9 @@ if LOOP == "trainer":
     options = {"per_device_train_batch_size": ROWS, "gradient_accumulation_steps": MICRO_BATCHES, "max_steps": STEPS}
     arguments = transformers.TrainingArguments("out", save_strategy="no", report_to=[], use_cpu=True, **options)
     transformers.Trainer(model, arguments, collate, data, optimizers=(optimizer, None)).train()
-elif LOOP == "declared":
+elif LOOP in ("declared", "plain"):
+    if LOOP == "declared":  # so that its loader is divided
+        model.head.register_forward_hook(lambda *_: None)
     for whole in torch.utils.data.DataLoader(data, ROWS * MICRO_BATCHES, collate_fn=collate):
         step([whole])
 else:

@@ -324,6 +324,16 @@ def other_branch():
     return train(heads, loss_of)
 
 
+def other_inputs():
+    model = network()
+
+    def loss_of(step):
+        x, y = batch()
+        return functional.cross_entropy(model(x + (PEER == "2" and step > 7)), y)
+
+    return train(model, loss_of)
+
+
 def other_labels():
     model = network()
 

@@ -47,6 +47,8 @@ def evaluate(loader):
 
 middle = [nn.BatchNorm1d(16)] * ("batchnorm" in WORDS) + [nn.Dropout(0.2)] * ("dropout" in WORDS)
 model = nn.Sequential(nn.Linear(8, 16), *middle, nn.Tanh(), nn.Linear(16, 2))
+if "unpaced" in WORDS:  # its calls then stay whole, so its loader is divided although that takes no time
+    model[0].register_forward_hook(lambda *_: None)
 if "torchscript" in WORDS:
     model = torch.jit.script(model)
 if "ranks" in WORDS:
