@@ -296,7 +296,7 @@ func (in *invite) explain(inv *invitation.Invitation) {
 	if python, launched := inv.Settings["worker.python"].(map[string]any); launched {
 		in.note("project", "copy the script, its data and its packages there, and set any variable that --env gives it here")
 		if python["loss"] != nil {
-			in.note("start", "a loop under --loss can join only before the first step, which starling run holds with "+
+			in.note("start", "a loop without edits can join only before the first step, which starling run holds with "+
 				"--set train.min_peers=N")
 		}
 	}

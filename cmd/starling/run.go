@@ -21,8 +21,8 @@ import (
 const runLong = `Runs your training command as several peers, on this machine or on the hosts
 that you name. The peers share each batch and take the step of one machine, also
 if one of them is slow or dies. If they cannot share batches, they average their
-models. Hugging Face, Lightning and Keras trainers need no edit. With --loss,
-neither does a PyTorch loop over a DataLoader.
+models. Hugging Face, Lightning and Keras trainers need no edit, and neither does
+a plain PyTorch loop.
 
 It copies itself and the current folder to each host over ssh, checks Python and
 the script's packages there, starts a private run, and shows its progress. At
@@ -72,7 +72,7 @@ func newRun() *cobra.Command {
 	flags.BoolVar(&r.detach, "detach", false, "return as soon as the peers have started")
 	flags.BoolVar(&r.compares, "compare", false, "train on the first host alone and then on all, and compare both")
 	flags.BoolVar(&r.verifies, "verify", false, "train a few steps alone and shared, and compare gradients and speed")
-	flags.StringVar(&r.loss, "loss", "", "share the batches of an unedited loop whose loss is a `mean` or a sum over rows")
+	flags.StringVar(&r.loss, "loss", "", "allow dividing the loader of a plain loop whose loss is a `mean` or a sum")
 	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch(), newRunClean())
 	return cmd
 }

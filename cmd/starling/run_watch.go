@@ -104,7 +104,7 @@ func (l launched) returnInterim(ctx context.Context, views []launcher.View) {
 }
 
 func resumeAdvice(run *launcher.Run) string {
-	if run.DeclaresLoss() {
+	if run.CannotResume() {
 		return launcher.ContinueAdvice
 	}
 	return "the command that started the run resumes it, and " + hint.Command("run", "fetch") + " exports its checkpoint"

@@ -32,6 +32,8 @@ type Config struct {
 	Attaches func(known []Identity)
 	// Skips is called before the process of a finished training exits.
 	Skips func() error
+	// TakesAllSteps is called when the attached process finds that its loop cannot skip steps, and so cannot resume.
+	TakesAllSteps func()
 }
 
 // A Script is the supervisor of the command.
@@ -65,6 +67,8 @@ type request struct {
 	Arguments []string `json:"arguments"`
 	Variables []string `json:"variables"` // NAME=VALUE
 	Starts    bool     `json:"starts"`    // the process does not attach yet, and asks only for reply.Passed
+
+	TakesAllSteps bool `json:"takes_all_steps"` // see Config; the reply is empty
 }
 
 type reply struct {
@@ -132,6 +136,10 @@ func (g *Gate) countPassed() int {
 func (g *Gate) answer(r request) reply {
 	if r.Starts {
 		return reply{Passed: g.countPassed()}
+	}
+	if r.TakesAllSteps {
+		g.config.TakesAllSteps()
+		return reply{}
 	}
 	v, err := g.decide(r)
 	switch {

@@ -147,7 +147,7 @@ type Worker struct {
 	Env map[string]string `yaml:"env,omitempty"`
 	// Restarts is the maximum number of consecutive restarts of a failing script. A start that takes three new steps
 	// resets the count; without a total, it must also last a minute. A script that has never completed a step, or trains
-	// under --loss, is not restarted.
+	// a plain loop without edits, is not restarted.
 	Restarts int `yaml:"restarts,omitempty" jsonschema:"minimum=0"`
 	// Speakers lists the names of the peers that may speak for the run, in order, for kind exec. The speaker alone
 	// publishes results and decides when training ends early. With a list, a script that fails after its training is not

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import os
 import sys
+from contextlib import suppress
 from typing import NoReturn
 
-from .board import call
+from .board import TIMEOUT, call
 
 VARIABLE = "STARLING_GATE"
 
@@ -27,6 +28,13 @@ def has_finished() -> bool:
     if reply["error"]:
         raise SystemExit(f"starling: {reply['error']}")
     return bool(reply["skip"])
+
+
+def tell_all_steps() -> None:
+    """Let the launcher know that this process's loop cannot skip steps, so that it advises no resumption."""
+    if os.environ.get(VARIABLE):
+        with suppress(OSError, ValueError):
+            call(os.environ[VARIABLE], {"takes_all_steps": True}, TIMEOUT)
 
 
 def skip() -> NoReturn:

@@ -7,6 +7,7 @@ from typing import Any
 
 from torch import nn
 
+from .._agent import gate
 from .._auto.command import claim
 from .._checks.watch import is_private
 from .._hooks.calls import make_parameter
@@ -48,6 +49,7 @@ def join(model: nn.Module, optimizers: list[Any], loop: str) -> Mesh:
         refuse(NO_JOINING.format(max(mesh.steps, position)))
     if is_private(mesh.session.watch):
         refuse(PRIVATE)
+    gate.tell_all_steps()
     mesh.session.coverage = None
     mesh.session.keeps_order = True
     return mesh

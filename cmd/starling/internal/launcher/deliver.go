@@ -36,7 +36,7 @@ func (l *Launcher) Deliver(ctx context.Context, r *Run, views []View, want Wante
 		return errors.Join(l.ReturnInterim(ctx, r, views), l.Fetch(ctx, r, views, want))
 	}
 	from := finished[0]
-	needsNewRun := from.Error != "" && from.Saved.Steps > 0 && r.DeclaresLoss()
+	needsNewRun := from.Error != "" && from.Saved.Steps > 0 && r.CannotResume()
 	files := func() error { return l.returnFiles(ctx, r, views, finished, needsNewRun) }
 	model := func() error { return l.Fetch(ctx, r, views, want) }
 	steps := []func() error{files, model} // the model takes a name that the files have left free
@@ -166,7 +166,7 @@ func (r *Run) rules(from View, in inputs, isInterim bool) delivery.Rules {
 	rules := delivery.Rules{
 		Began: r.Began, Produced: r.Produced, Unseen: in.unseenBy(from.Peer), MaxFile: r.MaxReturn,
 		Exported: r.Written, KeepsExported: r.Output != "", AddsOnly: isUntrained || wasDelivered,
-		Interim: r.Interim, IsInterim: isInterim, Continues: isInterim && r.DeclaresLoss(),
+		Interim: r.Interim, IsInterim: isInterim, Continues: isInterim && r.CannotResume(),
 	}
 	if rules.Continues { // all peers of the next run need the same checkpoint, whatever its size
 		rules.MaxFile = math.MaxInt64

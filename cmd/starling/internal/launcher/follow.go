@@ -36,7 +36,7 @@ type View struct {
 	asked     time.Time // when the launcher began the request that this view answers
 	mayRejoin bool      // it was found interrupted on a new connection
 
-	takesAllSteps bool // its loop cannot skip, so a slow one ends long after the others; see Settings.DeclaresLoss
+	takesAllSteps bool // its loop cannot skip, so a slow one ends long after the others; see Run.CannotResume
 
 	total     uint64          // the step at which its run ends, as last reported; 0: unknown
 	loadTime  time.Duration   // for which the launcher has seen it load
@@ -62,6 +62,7 @@ func (v *View) record(status host.Status, asked time.Time) {
 	if hasStepped || status.Phase != host.Running {
 		v.refusal = ""
 	}
+	v.takesAllSteps = v.takesAllSteps || status.Attendance.TakesAllSteps
 	v.Status = status
 	v.Seen = true
 	v.Err = nil
@@ -116,6 +117,7 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 		}
 		views, stopped, trained := f.snapshot()
 		show(views)
+		l.noteLoop(r, views)
 		l.unattended.CompareAndSwap(false, seen(views))
 		switch {
 		case !seen(views):
@@ -154,7 +156,7 @@ func (f *follower) reload() (added []*View, err error) {
 	}
 	for _, p := range f.run.Peers {
 		if !slices.ContainsFunc(f.views, func(v *View) bool { return v.Peer.Name == p.Name }) {
-			added = append(added, &View{Peer: p, takesAllSteps: f.run.DeclaresLoss()})
+			added = append(added, &View{Peer: p, takesAllSteps: f.run.CannotResume()})
 		}
 	}
 	f.views = append(f.views, added...)
@@ -278,7 +280,7 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 	case f.waiting.holdup == hanging:
 		return f.leaveRunning(fmt.Sprintf("no peer has finished a step for %s", longLimit),
 			"if the script hangs, stop the run and set worker.timeout")
-	case count(views, host.Failed) > 0 && r.DeclaresLoss():
+	case count(views, host.Failed) > 0 && r.CannotResume():
 		return fmt.Errorf("%w\n%s", Failure(views), ContinueAdvice)
 	case count(views, host.Failed) > 0:
 		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", Failure(views),

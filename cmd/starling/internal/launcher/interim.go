@@ -17,9 +17,18 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// ContinueAdvice says how to continue a run with --loss. The new run takes over the interim files.
-const ContinueAdvice = "a run with --loss continues only from the script's own checkpoint: repeat the command with " +
-	"--fresh, and with the script's option to resume if it has one"
+// ContinueAdvice says how to continue a run that cannot resume. The new run takes over the interim files.
+const ContinueAdvice = "a loop without edits continues only from the script's own checkpoint: repeat the command " +
+	"with --fresh, and with the script's option to resume if it has one"
+
+// noteLoop records whether the peers' loops take all steps. Only a script that has begun to train can tell.
+func (l *Launcher) noteLoop(r *Run, views []View) {
+	trained := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return !v.Attendance.Trained })
+	takesAll := slices.ContainsFunc(trained, func(v View) bool { return v.Attendance.TakesAllSteps })
+	if len(trained) > 0 && takesAll != r.TakesAllSteps {
+		_ = l.update(r, func(r *Run) { r.TakesAllSteps = takesAll }) // the next command then only has worse advice
+	}
+}
 
 // ReturnInterim delivers the script's files from a run that has stopped or failed, unless they are here already. It
 // does nothing while a peer runs, whose script may be writing. Nor does it for a script that has not trained, which the
@@ -55,11 +64,11 @@ func rankUnfinished(views []View) []View {
 	return ranked
 }
 
-// returnBeforeFresh delivers the files of an unfinished run with --loss that a new run is about to replace. No command
+// returnBeforeFresh delivers the files of an unfinished run that cannot resume, before a new run replaces it. No command
 // has done so if the run has ended unattended.
 func (l *Launcher) returnBeforeFresh(ctx context.Context) error {
 	last, err := l.Load()
-	if err != nil || !last.DeclaresLoss() || last.HasInterim || last.Stage == Done || last.Stage == Delivering {
+	if err != nil || !last.CannotResume() || last.HasInterim || last.Stage == Done || last.Stage == Delivering {
 		return nil //nolint:nilerr // the caller reads the record too
 	}
 	views := l.Survey(ctx, last, last.Peers)

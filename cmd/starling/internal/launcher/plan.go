@@ -30,7 +30,7 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	r := l.newRun(settings)
 	l.inherit(r, l.next())
 	l.inherit(r, last)
-	if last != nil && last.DeclaresLoss() {
+	if last != nil && last.CannotResume() {
 		r.Interim = l.existing(slices.Collect(maps.Keys(last.Interim))) // the user may have put another checkpoint there
 	}
 	if last == nil || intent == Fresh {
@@ -58,8 +58,8 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent, changed []s
 	case len(missing) == len(last.Peers):
 		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: --resume moves it to these; %s",
 			last.Name, last.Peers[0].Name, fresh)
-	case !sameCommand && last.DeclaresLoss():
-		return nil, fmt.Errorf("run %s has not ended, and has another command: with --loss it cannot resume, so add "+
+	case !sameCommand && last.CannotResume():
+		return nil, fmt.Errorf("run %s has not ended, and has another command: its loop cannot resume, so add "+
 			"--fresh, and the script finds the files that it has saved", last.Name)
 	case !sameCommand:
 		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+

@@ -72,8 +72,11 @@ type Settings struct {
 	Peers     []Peer   `json:"peers"`
 }
 
-// DeclaresLoss reports whether the script's loop shares its batches under --loss, and so cannot resume.
+// DeclaresLoss reports whether the script's loop shares its batches under --loss.
 func (s Settings) DeclaresLoss() bool { return environ.List(s.Env).Has(host.LossVariable) }
+
+// CannotResume reports whether the run continues only from a checkpoint of its script.
+func (r *Run) CannotResume() bool { return r.DeclaresLoss() || r.TakesAllSteps }
 
 // A Run is the record of a project's latest run.
 type Run struct {
@@ -85,15 +88,16 @@ type Run struct {
 	Settings
 	Stage Stage `json:"stage"`
 
-	FullGraph     bool   `json:"full_graph,omitempty"`     // topology.graph, which stays as the run began
-	CopiesIgnored bool   `json:"copies_ignored,omitempty"` // the peers on this machine get the ignored files too
-	Compress      bool   `json:"compress,omitempty"`       // train.compress, which stays as the run began
-	Seed          uint32 `json:"seed,omitempty"`           // see host.Script
-	Shares        bool   `json:"shares,omitempty"`         // it began with train.batches: auto
-	Loopback      bool   `json:"loopback,omitempty"`       // all peers are on the launcher's machine
-	Stopped       bool   `json:"stopped,omitempty"`        // the user has stopped it, so no peer may return
-	Complete      bool   `json:"complete,omitempty"`       // it is done, and its script has succeeded with no steps left
-	Final         string `json:"final,omitempty"`          // the hash of the delivered model
+	FullGraph     bool   `json:"full_graph,omitempty"`      // topology.graph, which stays as the run began
+	CopiesIgnored bool   `json:"copies_ignored,omitempty"`  // the peers on this machine get the ignored files too
+	Compress      bool   `json:"compress,omitempty"`        // train.compress, which stays as the run began
+	Seed          uint32 `json:"seed,omitempty"`            // see host.Script
+	Shares        bool   `json:"shares,omitempty"`          // it began with train.batches: auto
+	Loopback      bool   `json:"loopback,omitempty"`        // all peers are on the launcher's machine
+	Stopped       bool   `json:"stopped,omitempty"`         // the user has stopped it, so no peer may return
+	Complete      bool   `json:"complete,omitempty"`        // it is done, and its script has succeeded with no steps left
+	TakesAllSteps bool   `json:"takes_all_steps,omitempty"` // see host.Attendance
+	Final         string `json:"final,omitempty"`           // the hash of the delivered model
 
 	// Written has the stamp of each file that the run has exported. The run may replace a file that still has it.
 	Written map[string]string `json:"exported,omitempty"`
@@ -107,7 +111,7 @@ type Run struct {
 	// A file that this run has deleted has an empty one.
 	Produced map[string]string `json:"produced,omitempty"`
 	// Interim has the stamps of the files and folders that have come back before the run's end; see
-	// delivery.InterimStamp. A new run takes them over from one with --loss, whose script continues from them.
+	// delivery.InterimStamp. A new run takes them over from one that cannot resume, whose script continues from them.
 	Interim map[string]string `json:"interim,omitempty"`
 	// HasInterim says that those have come back since the last start.
 	HasInterim bool `json:"has_interim,omitempty"`

@@ -28,6 +28,8 @@ type Attendance struct {
 	// Restarts counts the starts of the script after it had trained.
 	Restarts int  `json:"restarts,omitempty"`
 	Trained  bool `json:"trained,omitempty"`
+	// TakesAllSteps says that the current training is a loop without edits, which cannot resume.
+	TakesAllSteps bool `json:"takes_all_steps,omitempty"`
 }
 
 func (d runDir) attendance() (a Attendance) {
@@ -98,7 +100,7 @@ func (r *Recorder) BeforeScript() error {
 
 // OpenGate opens the gate for the command's processes.
 func (r *Recorder) OpenGate() (*sequence.Gate, error) {
-	c := sequence.Config{Attaches: r.attaches, Skips: r.place.putBack}
+	c := sequence.Config{Attaches: r.attaches, Skips: r.place.putBack, TakesAllSteps: r.takesAllSteps}
 	c.Finished, _, _ = r.Training()
 	_ = ReadJSON(r.place.runDir().path(processesFile), &c.Known) // the gate refuses a process that it should know
 	return sequence.Open(c)
@@ -116,6 +118,10 @@ func (r *Recorder) attaches(known []sequence.Identity) {
 	_ = r.update(func(a *Attendance) { a.Began = cmp.Or(a.Began, time.Now()) }) // see Status.DiskFull
 }
 
+func (r *Recorder) takesAllSteps() {
+	_ = r.update(func(a *Attendance) { a.TakesAllSteps = true }) // see Status.DiskFull
+}
+
 // Trains records that the script begins a step at a position of the run's clock.
 func (r *Recorder) Trains(position uint64) {
 	_ = r.update(func(a *Attendance) { // see Status.DiskFull
@@ -127,4 +133,9 @@ func (r *Recorder) Trains(position uint64) {
 }
 
 // Advance records that the next training begins.
-func (r *Recorder) Advance() error { return r.update(func(a *Attendance) { a.Training++ }) }
+func (r *Recorder) Advance() error {
+	return r.update(func(a *Attendance) {
+		a.Training++
+		a.TakesAllSteps = false
+	})
+}
