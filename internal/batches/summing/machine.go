@@ -90,7 +90,8 @@ func (m *Machine) Step(now protocol.Time, ev Event) []Effect {
 		return m.effects
 	}
 	m.dispatch(ev)
-	if keepsPlan := isChunk(ev) && !isDue && m.self.Status == before; !keepsPlan || !m.passChunks() {
+	keepsPlan := !isDue && m.self.Status == before
+	if isDone := keepsPlan && (isOutput(ev) || isChunk(ev) && m.passChunks()); !isDone {
 		m.listen()
 		m.advance()
 	}

@@ -84,6 +84,10 @@ type testPeer struct {
 
 	auditing
 
+	divided   uint32        // see Submit.Division
+	tasks     []Instruction // that it has been given
+	onOutputs func(Outputs)
+
 	call     protocol.Duration // the fixed time of a forward pass
 	copying  protocol.Duration // that each task takes besides its work
 	retracts bool              // it first sends a wrong gradient
@@ -254,7 +258,12 @@ func (n *network) stepNow(p *testPeer, ev Event) {
 		switch e := effect.(type) {
 		case Send:
 			n.send(p, n.peers[e.To[1]-'0'], e.Message)
+		case Outputs:
+			n.after(0, func() { p.onOutputs(e) })
 		case Instruction:
+			if e.Action == Train {
+				p.tasks = append(p.tasks, e)
+			}
 			n.after(0, func() { p.whenAwake(func() { n.obey(p, e) }) })
 		case Disconnect:
 			if n.cut(p, n.peers[e.Peer[1]-'0']); !n.closesLinks {
@@ -447,7 +456,7 @@ func (n *network) train(p *testPeer, i Instruction) {
 	p.miscalculate(values)
 	data := p.recode(floats.Bytes(values), gradient.Exact, i.Bits)
 	early := n.early(len(data))
-	submit := Submit{Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
+	submit := Submit{Division: p.divided, Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
 	submit.Batch = p.batch
 	if p.retracts {
 		n.step(p, Part{Data: make([]byte, len(data)-1)})

@@ -82,6 +82,16 @@ func (m *Machine) cutsOf(tasks []Task) (cuts []Cut) {
 	return cuts
 }
 
+func isOutput(ev Event) (is bool) {
+	switch e := ev.(type) {
+	case Exchange:
+		is = true
+	case Received:
+		_, is = e.Message.(Output)
+	}
+	return is
+}
+
 func (m *Machine) handleExchange(e Exchange) {
 	for _, l := range m.group {
 		if l != m.self && l.Offer.Calls && l.follows() {

@@ -28,7 +28,11 @@ func TestAScriptsMessageOutsideTheLimitsEndsItsConnection(t *testing.T) {
 		message(`{"kind": "begin", "offer": {"size": 1, "coded": 128, "micro_batches": 2}}`, 0): ErrRequest,
 		message(`{"kind": "begin", "offer": {"size": 1, "micro_batches": 2}, "sizes": {}}`, 0):  ErrRequest,
 		message(`[]`, 0): ErrRequest,
-		message(strings.Repeat(" ", maxBody+1), 0): ErrRequest,
+		message(`{"kind": "outputs", "call": {"from": [7]}}`, 1) + "1": io.EOF,
+		message(`{"kind": "outputs", "call": {}}`, 1<<40):              ErrRequest,
+		message(`{"kind": "outputs", "call": {}}`, 0) + begin:          ErrRequest,
+		message(`{"kind": "outputs"}`, 0):                              ErrRequest,
+		message(strings.Repeat(" ", maxBody+1), 0):                     ErrRequest,
 	} {
 		h := New(summing.Config{Self: "a"}, nil, nil)
 		h.SetView(summing.View{Training: true})

@@ -1,4 +1,4 @@
-"""Stops a plain PyTorch loop that would never join the run, and names the lines to add."""
+"""Stops a plain PyTorch loop that has not joined the run, as one in a process group, and names the lines to add."""
 
 from __future__ import annotations
 
@@ -61,12 +61,13 @@ def edits(optimizer: Any) -> str:
 
 def may_attach_later() -> bool:
     """Report whether the calling loop may only precede a trainer, or be a part of one."""
-    calls = source.stack(libraries=False)
     text = command.text()
     has_trainer = re.search(r"transformers|\btrl\b|lightning|keras", text) and re.search(
         r"Trainer\b|CLI\(|\.fit\(", text
     )
-    in_framework = not any(call.loops for call in calls) and TRAINER_MODULES & sys.modules.keys()
+    in_framework = (
+        not any(call.loops for call in source.stack(libraries=False)) and TRAINER_MODULES & sys.modules.keys()
+    )
     return bool(has_trainer or in_framework or "Accelerator(" in text)
 
 

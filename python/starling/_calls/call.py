@@ -34,6 +34,9 @@ class Course(Protocol):
     def exchange(self, name: str, own: Piece | None, peers: list[int]) -> list[Piece | None]:
         """See Outputs.exchange."""
 
+    def note_inputs(self, arrived: int, fitting: int) -> None:
+        """Take note of the pieces of an exchange, and of how many were for this peer's inputs."""
+
     def count(self, work: float, lone: float) -> None:
         """Add the nanoseconds of a pass to the step: those for all rows at this peer's pace, and one machine's."""
 
@@ -78,7 +81,6 @@ class Call:
         self._shares = self._shares_of(cuts)
         self.inputs = fingerprint.of_call(site.leaves) if cuts else []
         self.is_common = self.is_divided  # all peers have seen the same bits in its output
-        self.is_unique = False  # pieces have arrived, and all were for other inputs
         self._passes: dict[range, Pass] = {}  # this peer's own, until its backward pass
         self._totals: list[float] = []  # the denominator of each mean
 
@@ -207,7 +209,7 @@ class Call:
             fitting = [
                 piece if piece and fingerprint.are_same(piece.inputs, self.inputs) else None for piece in arrived
             ]
-            self.is_unique |= any(arrived) and not any(fitting)
+            self._course.note_inputs(arrived=sum(map(bool, arrived)), fitting=sum(map(bool, fitting)))
             for share, piece in zip(others, fitting):
                 if piece and piece.rows == share.rows and _is_usable(piece, len(kinds)):
                     pieces[share.rows] = piece._replace(parts=piece.parts and list(map(_moved, piece.parts, kinds)))

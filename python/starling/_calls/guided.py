@@ -43,12 +43,19 @@ class Guided(Listener):
         self._differences = 0  # the last steps, as far as each had other inputs than those of the other peers
         self._idle = 0  # shared steps without any
 
+    @property
+    def has_met_other_inputs(self) -> bool:
+        """Whether any peer has ever sent a piece for other inputs than this one's."""
+        return self._steps.has_met_other_inputs
+
     def begin(self, batch: Batch, whole: bool = False) -> Step:
         """Replace Sharing.begin. The step has a layout of its own."""
         if self._idle >= PATIENCE or not self._divider.works:
             self._sharing.decline(f"a step has one micro-batch, and {self._why}")
         self._differences = self._differences + 1 if self._steps.has_other_inputs else 0
-        if self._differences >= PATIENCE:
+        if self._differences == 1:  # it may have another order, which a copy of the state would bring
+            self._sharing.after_change()
+        elif self._differences >= PATIENCE:
             self._sharing.decline(OTHER_INPUTS)
         step = self._steps.begin(batch._replace(layout=self._layout), whole)
         if isinstance(step, SharedStep):

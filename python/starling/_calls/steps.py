@@ -60,7 +60,8 @@ class Steps:
         self.divisible = 0  # the calls with a gradient that could be divided
         self.applies_other_sums = True  # those of peers that have divided other calls
         self.has_differed = False  # it has refused one of those
-        self.has_other_inputs = False  # than any other peer, in the last sum
+        self.has_met_other_inputs = False  # at any peer, in any step
+        self.has_other_inputs = False  # than all other peers, in the latest step
         self.is_trying = False  # a call of the step has been observed or timed, so its time is not the usual one
         self._position = 0  # of the latest step on the run's clock
         self._cuts: Sequence[Cut] = ()  # of its calls
@@ -81,6 +82,7 @@ class Steps:
             gradients.swap(self._parameters[: len(earlier)], earlier)
         self._position = self._mesh.session.clock.origin + batch.number
         self.is_trying = False
+        self.has_other_inputs = False
         self._names.clear()
         self._gradients = None
         self._propagated = []
@@ -146,6 +148,11 @@ class Steps:
         """See Course."""
         with overhead, self._mesh.session.slowdown.waiting():
             return self._outputs.exchange(self._position, zlib.crc32(name.encode()), own, peers)
+
+    def note_inputs(self, arrived: int, fitting: int) -> None:
+        """See Course."""
+        self.has_met_other_inputs |= fitting < arrived
+        self.has_other_inputs |= arrived > 0 and not fitting
 
     def count(self, work: float, lone: float) -> None:
         """See Course."""
@@ -214,7 +221,6 @@ class Steps:
     def _submit(self, step: SharedStep, kept: Gradients) -> None:
         """Submit this peer's task, and then any of a late peer. Without a fitting sum, compute the whole gradient."""
         names = " ".join(call.name.rpartition(" ")[0] for call, _ in self._propagated)  # without their counts
-        self.has_other_inputs = any(call.is_unique for call, _ in self._propagated)
         if self.has_other_inputs:  # then no other peer's gradient fits its own
             names += self._mesh.peer
         step.division = division = 1 + zlib.crc32(names.encode()) % (EXACT_INTEGERS - 1)

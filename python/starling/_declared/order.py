@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import Any
+from contextlib import AbstractContextManager, nullcontext
 
-from .._clock.overhead import overhead
 from .._hooks.fetching import Draw
-from .._session.generators import global_states, set_global_states
 from .._summing import signature
 from .._summing.fingerprint import Fields
+from .._summing.order import Numbers
 from .passes import Start
 
 
@@ -19,8 +16,7 @@ class Order:
     """The random numbers of all loaders of a script. The order is the script's own if nothing else draws any."""
 
     def __init__(self) -> None:
-        self._states: list[Any] | None = None  # None: the loaders use the global generators
-        self._is_drawing = False
+        self._numbers: Numbers | None = None  # None: the loaders use the global generators
         self.is_repeatable = False  # a peer may leave out the samples of the others
         self.fields = Fields()  # of the batches
         self._signature: list[float] = []
@@ -29,29 +25,15 @@ class Order:
 
     def begin(self, start: Start) -> None:
         """Continue from the first batch of the training."""
-        self._states = start.states
+        self._numbers = Numbers(start.states)
         with self.drawing():
             described = signature.of_loader(start.loader, start.indexes[: signature.SAMPLES])
         self._signature, self.is_repeatable, self.fields = described
-        self._states = start.states
+        self._numbers = Numbers(start.states)
 
-    @contextmanager
-    def drawing(self) -> Iterator[None]:
+    def drawing(self) -> AbstractContextManager[None]:
         """Give the global generators the common states."""
-        if self._states is None or self._is_drawing:
-            yield
-            return
-        with overhead:
-            own = global_states()
-            set_global_states(self._states)
-        self._is_drawing = True
-        try:
-            yield
-        finally:
-            self._is_drawing = False
-            with overhead:
-                self._states = global_states()
-                set_global_states(own)
+        return self._numbers.drawing() if self._numbers else nullcontext()
 
     def note(self, draw: Draw) -> None:
         """Take note of a batch for training."""

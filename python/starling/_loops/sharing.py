@@ -17,7 +17,8 @@ from .._hooks import samplers
 from .._summing import fingerprint, ranks, signature
 from .._summing.batch import Layout, Piece
 from .._summing.deferred import Deferred, resolve
-from .._summing.order import Order, Pass
+from .._summing.feed import Feed
+from .._summing.order import Order
 from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from ..sampler import DistributedSampler
@@ -98,9 +99,7 @@ class Reader:
         self._order = order
         self._obstructed = bool(obstacle(mesh, loader))
         self._own = Cycle()
-        self._common: Pass | None = None
-        self._pass = 0, 0  # the key of its order, and its epoch
-        self._next = 0  # the index of its next micro-batch
+        self.feed = Feed(order)
         self._step: Step | None = None
         self._read: list[Any] = []  # the micro-batches of that step, because a backup may need any of them
 
@@ -112,9 +111,9 @@ class Reader:
         if self._obstructed:
             return self._own.take(begin)
         is_alone = len(self._mesh.data.shards) == self._mesh.data.of
-        continues = self._common is not None and is_alone and not step.offered  # a new pass would repeat samples
+        continues = self.feed.is_open and is_alone and not step.offered  # a new pass would repeat samples
         if not step.common and not continues:
-            self._common = None
+            self.feed.close()
             return self._own.take(lambda: self._begin_own(begin))
         if not isinstance(step, SharedStep):
             return self._take_common(begin, step.batch.epoch, first + piece.number, 1)
@@ -136,15 +135,10 @@ class Reader:
     ) -> list[Any]:
         length = length_hint(self._loader)
         later, index = divmod(index, length)
-        this_pass = self._order.key, epoch + later
-        if self._common is None or this_pass != self._pass or index < self._next:
+        if not self.feed.reaches(epoch + later, index):
             self._own = Cycle()  # a loader with persistent workers has only one iterator
-            self._common = self._order.read(begin, epoch + later)
-            self._pass = this_pass
-            self._next = 0
-        skipped = index - self._next
-        self._next = min(index + count, length)
-        taken = self._common.take(skipped, self._next - index, lazily)
+            self.feed.open(begin, epoch + later)
+        taken = self.feed.take(index, min(count, length - index), lazily)
         rest = index + count - length  # a step of starling.accumulate may reach into the next epoch
         return taken + self._take_common(begin, epoch + later + 1, 0, rest, lazily) if rest > 0 else taken
 

@@ -75,6 +75,11 @@ class Generators:
         if not _in_common:
             self.take_over()
 
+    def follow_script(self) -> bool:
+        """Have the effect of in_common from now on, and report whether the random numbers are still the script's."""
+        self._are_scripts = self._common is None
+        return self._are_scripts
+
     def take_over(self) -> None:
         """End the effect of in_common."""
         self._are_scripts = False

@@ -17,8 +17,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
+from .._clock.overhead import overhead
 from .._hooks import samplers
-from .._session.generators import Generators, global_states, seed_host, set_global_states
+from .._session.generators import global_states, seed_host, set_global_states
 from ..mesh import Mesh
 from . import deferred, portable, ranks, signature
 
@@ -33,26 +34,30 @@ class Start(NamedTuple):
     own: list[Any]  # of the loader's
 
 
-class Pass:
-    """An iterator with random numbers of its own. Swapping those is slow, so it reads many items at once."""
+class Numbers:
+    """Random numbers of a loader's own, which are equal at all peers although their other ones differ."""
 
-    def __init__(self, generators: Generators, batches: Iterator[Any]) -> None:
-        self._generators = generators
-        self._batches = batches
-        self._states = global_states()
+    def __init__(self, states: list[Any]) -> None:
+        self._states = states
+        self._is_drawing = False
 
-    def take(self, skipped: int, count: int, lazily: bool = False) -> list[Any]:
-        """Skip some micro-batches, and return the next ones. With lazily, they may be Deferred."""
-        batches = self._batches if lazily else map(deferred.resolve, self._batches)
-        with self._generators.lending():
+    @contextmanager
+    def drawing(self) -> Iterator[None]:
+        """Give the global generators these states for a time."""
+        if self._is_drawing:
+            yield
+            return
+        with overhead:
+            others = global_states()
             set_global_states(self._states)
-            taken = list(islice(batches, skipped, skipped + count))
-            self._states = global_states()
-        return taken
-
-    def take_own(self, count: int) -> list[Any]:
-        """Return the next micro-batches, with the random numbers of this peer."""
-        return list(islice(map(deferred.resolve, self._batches), count))
+        self._is_drawing = True
+        try:
+            yield
+        finally:
+            self._is_drawing = False
+            with overhead:
+                self._states = global_states()
+                set_global_states(others)
 
 
 class Order:
@@ -60,14 +65,14 @@ class Order:
 
     def __init__(self, mesh: Mesh, loader: Any, before: list[Any] | None) -> None:
         """before holds the global states before the first pass, if Lightning has begun that already."""
-        self._generators = mesh.session.generators
+        self.generators = mesh.session.generators
         self._loader = loader
         seeds = samplers.generators_of(loader)
         self._own = list(seeds)
         # Lightning does not ask for a batch after the last, for which a sampler would draw from its generator.
         self._stops_at_last = bool(before and self._own)
         own = [(each.manual_seed(seed) if before else each).get_state() for each, seed in seeds.items()]
-        self._set_origin(Start(0, self._generators.common_states(before), own))
+        self._set_origin(Start(0, self.generators.common_states(before), own))
 
     def align_ranks(self) -> None:
         """Give all ranks the order of the first, so that they begin their passes together."""
@@ -83,6 +88,7 @@ class Order:
         return {
             "shared": [of_python, (kind, words.tolist(), *rest), torch.from_numpy(of_torch)],
             "own": self._origin.own,
+            **({"epoch": self._origin.epoch} if self._origin.epoch else {}),
             **({"stops_at_last": True} if self._stops_at_last else {}),
         }
 
@@ -90,24 +96,29 @@ class Order:
         of_python, of_numpy, of_torch = state["shared"]
         self._stops_at_last = bool(state.get("stops_at_last"))
         with self._drawing(Start(0, [of_python, of_numpy, of_torch.numpy()], state["own"])):  # this checks them
-            self._set_origin(self._now(0))
+            self._set_origin(self._now(int(state.get("epoch", 0))))
 
-    def read(self, begin: Callable[[], Iterator[Any]], epoch: int) -> Pass:
-        """Begin an epoch. begin starts a pass over the loader."""
+    def read(self, begin: Callable[[], Iterator[Any]], epoch: int) -> tuple[Iterator[Any], Numbers]:
+        """Return the items of an epoch, and the random numbers for reading them. begin starts a pass."""
         start = self._start_of(epoch)
         samplers.share_order(self._loader, epoch)
         if self._is_persistent:  # only its first pass draws a seed for the workers, so that pass is not used
             with self._drawing(self._origin), torch.no_grad():
                 samplers.start_workers(self._loader)
-        with self._generators.lending():
+        with self.generators.lending():
             self._set(start)
             if self._is_persistent:
                 self._seed_workers(epoch)
             samplers.share_order(self._loader, epoch)
-            batches = islice(deferred.defer(begin(), self._generators, f"{self.key} {epoch}"), None)
+            batches = islice(deferred.defer(begin(), self.generators, f"{self.key} {epoch}"), None)
             batch = list(islice(batches, 1))
             seed_host(f"{self.key} {epoch}")  # for the augmentation
-            return Pass(self._generators, chain(batch, batches))
+            return chain(batch, batches), Numbers(global_states())
+
+    def adopt(self, epoch: int) -> None:
+        """Make the order that of a pass which the script is about to begin with its own random numbers."""
+        samplers.share_order(self._loader, epoch)
+        self._set_origin(self._now(epoch))
 
     def describe(self, epoch: int) -> signature.Signature:
         """Describe the first samples of an epoch, for a comparison with other peers."""
@@ -178,7 +189,7 @@ class Order:
     def _drawing(self, start: Start) -> Iterator[None]:
         """Give all generators other states for a time."""
         before = self._now(0)
-        with self._generators.lending():
+        with self.generators.lending():
             try:
                 self._set(start)
                 yield

@@ -111,8 +111,8 @@ def test_the_run_survives_its_first_peer_which_cannot_return(tmp_path):
 
 
 @pytest.mark.long
-def test_a_loop_without_the_option_is_told_of_it(tmp_path):
-    assert "--loss mean or --loss sum" in launch(tmp_path, "loop.py", "--peers=1", code=6)
+def test_a_process_group_without_the_option_is_told_of_it(tmp_path):
+    assert "--loss mean or --loss sum" in launch(tmp_path, "loop.py ranks", "--peers=1", code=6)
 
 
 def verify(folder, command, more, code=0):

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
-from itertools import chain, count, islice
+from itertools import chain, islice
 from typing import Any
 
-from ..._summing.order import Order, Pass
+from ..._summing.feed import Feed
+from ..._summing.order import Order
 from ...mesh import Mesh
 from .. import callbacks
 
@@ -24,9 +25,7 @@ class Epochs:
         self._per_epoch = math.ceil(len(loader) / size)
         self._key: int | None = order.key  # of the order that it reads; None: this peer's own
         self._resumed = resumed if resumed % self._per_epoch else 0
-        self._common: Pass | None = None  # over the script's order, once that has begun
-        self._next = 0  # the step whose batch it yields next
-        self._epoch = 0  # that it reads
+        self._feed = Feed(order)
         self._pass: Iterator[Any] | None = None  # replaces the Trainer's iterator for the rest of its pass
 
     @property
@@ -36,7 +35,8 @@ class Epochs:
 
     def begin_pass(self) -> None:
         """Prepare for a new iterator of the Trainer."""
-        self._common = self._pass = None
+        self._feed.close()
+        self._pass = None
 
     def place_of(self, number: int) -> tuple[int, int]:
         """Return the epoch of a step, and its micro-batches at all ranks."""
@@ -61,22 +61,19 @@ class Epochs:
         """Return the micro-batches of a step in the script's order, or None if the Trainer must begin a new pass."""
         epoch, index = divmod(number, self._per_epoch)
         self._use_order(self._order.key, number)
-        if self._common is None:
-            self._next, self._resumed = self._resumed or epoch * self._per_epoch, 0
-            self._epoch = epoch
-            self._common = self._order.read(lambda: self._pass or iterator, epoch)
-        if epoch > self._epoch:
+        if not self._feed.is_open:
+            first, self._resumed = self._resumed % self._per_epoch * self._size, 0
+            self._feed.open(lambda: self._pass or iterator, epoch, first)
+        if epoch > self._feed.epoch:
             return None
-        skipped = max(number - self._next, 0) * self._size
-        self._next = number + 1
-        return self._common.take(skipped, min(self._size, len(self._loader) - index * self._size))
+        return self._feed.take(index * self._size, min(self._size, len(self._loader) - index * self._size))
 
     def _use_order(self, key: int | None, number: int) -> None:
         has_left_resumed_epoch = self._resumed and number // self._per_epoch != self._resumed // self._per_epoch
         if key == self._key and not has_left_resumed_epoch:
             return
         self._key = key
-        self._common = None
+        self._feed.close()
         self._resumed = 0
         if coverage := self._mesh.session.coverage:  # the step's batch may have been read to count its tokens
             coverage.abandon()
@@ -94,8 +91,9 @@ class Stream:
         """A step has size micro-batches, and the stream begins at the step first."""
         self._ranks = mesh.ranks
         self._size = size
-        self._passes = (order.read(lambda: iter(loader), epoch) for epoch in count())
-        self._pass: Pass | None = None
+        self._loader = loader
+        self._feed = Feed(order)
+        self._passes = 0  # that have begun
         self._next = first  # the step whose batch the stream yields next
         self._last: list[Any] = []  # the batch before that
         self._number: int | None = None  # of the step for which it was read; a peer that skips steps reads fewer
@@ -117,7 +115,7 @@ class Stream:
     def take_own(self, iterator: Iterator[Any], number: int, wanted: int) -> list[Any]:
         """Return the next micro-batches, which the stream draws with this peer's own random numbers."""
         if number != self._number:
-            self._advance(number, lambda this: this.take_own(self._size))
+            self._advance(number, lambda: self._feed.take_own(self._size))
         return self._deliver() or []
 
     def take(self, iterator: Iterator[Any], number: int) -> list[Any] | None:
@@ -128,18 +126,19 @@ class Stream:
     def peek(self, number: int) -> list[Any]:
         """Return the micro-batches of a step, even if they belong to the next pass."""
         while self._next <= number:
-            self._advance(number, lambda this: this.take(0, self._size))
+            self._advance(number, lambda: self._feed.take(self._feed.next, self._size))
         return self._last
 
     def _deliver(self) -> list[Any] | None:
         self._has_begun = True
         return None if self._has_ended else self._last
 
-    def _advance(self, number: int, read: Callable[[Pass], list[Any]]) -> None:
-        self._last = read(self._pass) if self._pass else []
+    def _advance(self, number: int, read: Callable[[], list[Any]]) -> None:
+        self._last = read()
         if not self._last:
             self._has_ended = self._has_begun
-            self._pass = next(self._passes)
-            self._last = read(self._pass)
+            self._feed.open(lambda: iter(self._loader), self._passes)
+            self._passes += 1
+            self._last = read()
         self._next += 1
         self._number = number

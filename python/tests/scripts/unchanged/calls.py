@@ -48,6 +48,7 @@ def train(model, loss_of, *others, accumulation=1):
     for step in range(STEPS * accumulation):
         if "dies" in WORDS and PEER == "2" and step == STEPS * accumulation // 2:
             os.kill(os.getpid(), signal.SIGKILL)
+        assert "fails" not in WORDS or step < STEPS // 2
         loss = loss_of(step)
         loss.backward()
         if (step + 1) % accumulation == 0:
