@@ -205,6 +205,16 @@ var python = []Entry{
 		"If it is the main training, add --loss to starling run, or make the changes that the message shows.",
 	},
 	{
+		"the peers can divide at most some layers of",
+		"Each peer computes all rows of that call, except in the layers that can be divided by themselves.",
+		"The result is right. If the run is too slow, remove the cause that the message names, or add --loss.",
+	},
+	{
+		"this peer trains on alone",
+		"Its script does not do the same as those of the other peers, so their gradients do not fit its own.",
+		"You get the speaker's result. To finish sooner, remove the cause that the message names.",
+	},
+	{
 		"this peer pushes nothing to the hub",
 		"Only the speaker uploads, and no peer does after a stop.",
 		"Nothing is needed. A stopped run uploads when it is resumed and finishes.",
