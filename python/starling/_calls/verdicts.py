@@ -20,6 +20,7 @@ from .timers import Timer
 ATTEMPTS = 2  # to observe a call without effects; the first may fill a cache
 TRIALS = 8  # that may be inconclusive
 FIRST_REPETITION, REPETITION_FACTOR = 64, 4  # of a trial, in calls
+TIMED = {16**i for i in range(8)}  # calls; the first may include a warm-up
 MAX_SIGNATURES = 32  # of one module
 # The tensors of a call travel if they have at most SMALL bytes, or a byte for each of the module's weights, which is
 # what its gradient needs in 8 bits, or one for ACTIVATIONS that its layers compute.
@@ -54,8 +55,8 @@ class Verdict:
 
     @property
     def is_timed(self) -> bool:
-        """Whether the current call is the first after the trial. It stays whole, to show the time of one machine."""
-        return self._calls == 1 and not verification.is_wanted()
+        """Whether the current call stays whole, to show the time of one machine."""
+        return self._calls in TIMED and not verification.is_wanted()
 
     def is_regular(self, step: int) -> bool:
         """Count a call without gradients, and report whether the last step had one too, unlike an evaluation."""

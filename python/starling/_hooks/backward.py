@@ -25,7 +25,7 @@ def follow(after: Callable[[], None], before: Callable[[Any], None] | None = Non
         original = torch.autograd.backward
         depth = 0
 
-        @functools.wraps(original)
+        @functools.wraps(original, updated=())  # torch.compiler.disable would skip a wrapper with its own attributes
         def backward(*args: Any, **options: Any) -> None:
             nonlocal depth
             if before and not depth:

@@ -57,7 +57,8 @@ class Feed:
             if self._numbers is not None:
                 stack.enter_context(self._order.generators.lending())
                 stack.enter_context(self._numbers.drawing())
-            return list(islice(batches, skipped, skipped + count))
+            taken = list(islice(batches, skipped, skipped + count))
+        return taken
 
     def take_own(self, count: int) -> list[Any]:
         """Return the next micro-batches, with the random numbers of this peer."""

@@ -20,3 +20,12 @@ def test_the_function_may_be_gone(monkeypatch):
     monkeypatch.delattr(torch.autograd, "backward")
     with warning_of(backward.BACKWARD):
         assert backward.follow(print) is None
+
+
+def test_two_followers_both_see_a_backward_pass():
+    seen = []
+    undo = [backward.follow(lambda name=name: seen.append(name)) for name in "ab"]
+    torch.ones(1, requires_grad=True).sum().backward()
+    for each in reversed(undo):
+        each()
+    assert seen == ["a", "b"]
