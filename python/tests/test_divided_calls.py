@@ -67,7 +67,7 @@ def assert_same(result, expected, tolerance=1e-5):
     "name",
     [
         *("classes", "accumulation", "changing_rows", "checkpoints", "negatives", "chain", "teacher", "gan", "lbfgs"),
-        *("language", "logits_now_and_then"),
+        *("language", "logits_now_and_then", "frozen_critic"),
     ],
 )
 def test_a_backup_takes_the_steps_of_one_machine(divide, caplog, name):
@@ -84,6 +84,8 @@ def test_a_backup_takes_the_steps_of_one_machine(divide, caplog, name):
         ("logits_always", "its outputs are too large to send"),
         ("related_rows", "its rows depend on each other"),
         ("related_gradients", "the gradient of a row depends on the other rows"),
+        ("related_if_many", "its rows depend on each other"),
+        ("misfit", "their outputs do not fit together"),
         ("noise", "on random numbers other than dropout"),
         ("attribute", "it changes the attribute seen of Module"),
         ("variable", "it changes the variable collected of __main__"),

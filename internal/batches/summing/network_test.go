@@ -456,7 +456,8 @@ func (n *network) train(p *testPeer, i Instruction) {
 	p.miscalculate(values)
 	data := p.recode(floats.Bytes(values), gradient.Exact, i.Bits)
 	early := n.early(len(data))
-	submit := Submit{Division: p.divided, Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
+	submit := Submit{Data: data[early:], Work: n.work(p, i), Faulty: p.broken, Repeats: p.offer.Repeats}
+	submit.Division = p.divided
 	submit.Batch = p.batch
 	if p.retracts {
 		n.step(p, Part{Data: make([]byte, len(data)-1)})

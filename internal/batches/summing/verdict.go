@@ -53,6 +53,9 @@ const (
 	maxSlowness = 1.03
 	// farSlowness is that time from which a few steps show that sharing does not pay; see beginsFarOff.
 	farSlowness = 1.5
+	// callsSaving is the share of an ideal division's saving from which peers that divide calls do not prefer the gain.
+	// It is low, because each of them also runs the rest of the script.
+	callsSaving = 0.25
 	// equalSpeed is the mean speed, in units of the fastest, from which peers count as equal.
 	equalSpeed = 0.75
 )
@@ -136,12 +139,12 @@ func (m *Machine) retriesInVain() bool {
 func (m *Machine) judgeSpeed(p *Plan) {
 	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	took := float64(m.usualTime(p)) / float64(whole)
-	division := p.division(offer)
-	division.Rows = division.Rows && !offer.Calls // the batch of such a loop need not be small
-	pays, _ := stepcost.Pays(division, offer.MicroBatches, len(p.Members), took)
+	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
 	isSlower, isFarOff := took > maxSlowness, took > farSlowness
 	if offer.Calls { // its short steps may lose less than its long ones save
-		isSlower = m.meanRound(whole) > whole.Times(maxSlowness) && isSlower
+		tookLately := min(took, float64(m.meanRound(whole))/float64(whole))
+		pays = pays || 1-tookLately >= callsSaving*(1-1/m.combinedSpeed())
+		isSlower = tookLately > maxSlowness
 		isFarOff = isFarOff && whole.Times(took) > whole+minDelay
 	}
 	// Pays expects nothing of the gain if one peer trains most rows. Equal peers do that only if calls are costly.
@@ -157,8 +160,8 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	}
 }
 
-// meanRound adds the current round to the last ones, and returns their mean time. A round with an evaluation counts only
-// as one that is late.
+// meanRound adds the current round to the last ones, and returns their mean time. A round with an evaluation counts
+// only as one that is late.
 func (m *Machine) meanRound(whole protocol.Duration) protocol.Duration {
 	longest := slices.Max(append([]protocol.Duration{whole}, m.trainer.timing.lone...))
 	m.verdict.rounds = push(m.verdict.rounds, min(m.now.Sub(m.round.opened), lateFactor*longest), judgedSteps)

@@ -1,10 +1,10 @@
-"""One divided call: its pieces, their exchange, and the way back for their gradients."""
+"""The forward and the backward passes of one divided call."""
 
 from __future__ import annotations
 
 import copy
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import partial
 from typing import Any, NamedTuple, Protocol
@@ -14,12 +14,10 @@ import torch
 from .._clock.overhead import overhead
 from .._devices.transfers import clone_all, copy_all, wait_for
 from .._hooks import calls
-from .._summing import fingerprint
-from .._summing.instruction import Cut
 from .._summing.traces import is_batch_norm
 from . import deferred, graphs, trees
+from .division import Division, Peers, Share
 from .joints import Joint, Kind, Part, Unfit
-from .outputs import Piece
 from .site import Site
 from .timers import Timer
 from .trial import Finding
@@ -28,14 +26,8 @@ from .verdicts import Verdict
 SECOND_ORDER = "the script differentiates it with torch.autograd.grad, or twice"
 
 
-class Course(Protocol):
+class Course(Peers, Protocol):
     """What a call needs of the steps of its loop. Its backward pass may belong to a later step."""
-
-    def exchange(self, name: str, own: Piece | None, peers: list[int]) -> list[Piece | None]:
-        """See Outputs.exchange."""
-
-    def note_inputs(self, arrived: int, fitting: int) -> None:
-        """Take note of the pieces of an exchange, and of how many were for this peer's inputs."""
 
     def count(self, work: float, lone: float) -> None:
         """Add the nanoseconds of a pass to the step: those for all rows at this peer's pace, and one machine's."""
@@ -45,14 +37,6 @@ class Course(Protocol):
 
     def discarding(self) -> AbstractContextManager[None]:
         """Keep the gradients of a backward pass from the parameters."""
-
-
-class Share(NamedTuple):
-    """The rows of a call that one peer computes."""
-
-    rows: range
-    peer: int | None  # None if each peer does
-    is_own: bool
 
 
 class Pass(NamedTuple):
@@ -66,58 +50,29 @@ class Pass(NamedTuple):
 class Call:
     """A piece depends only on its rows, and not on the peer that computes it, so any peer can replace any other."""
 
-    def __init__(
-        self, course: Course, site: Site, verdict: Verdict, name: str, cuts: Sequence[Cut], parts: int
-    ) -> None:
-        """name is the same at all peers, and at no other call. The cuts divide parts; without any it has one piece."""
+    def __init__(self, course: Course, site: Site, verdict: Verdict, name: str, division: Division) -> None:
+        """name is the same at all peers, and at no other call."""
         assert verdict.finding is not None
         self.site = site
         self.name = name
         self._course = course
         self._verdict = verdict
         self._finding: Finding = verdict.finding
-        self._parts = parts
-        self.is_divided = bool(cuts)
-        self._shares = self._shares_of(cuts)
-        self.inputs = fingerprint.of_call(site.leaves) if cuts else []
-        self.is_common = self.is_divided  # all peers have seen the same bits in its output
+        self.division = division
         self._passes: dict[range, Pass] = {}  # this peer's own, until its backward pass
         self._totals: list[float] = []  # the denominator of each mean
-
-    def _rows_of(self, parts: range) -> range:
-        grain, rows = self._verdict.grain, self.site.rows
-        ends = (rows if part == self._parts else part * (rows // grain) // self._parts * grain for part in _ends(parts))
-        return range(*ends)
-
-    def _shares_of(self, cuts: Sequence[Cut]) -> list[Share]:
-        """The shares cover the rows once, whatever the cuts are."""
-        shares, end = [], 0
-        for cut in cuts:
-            rows = self._rows_of(cut.parts)
-            if rows and rows.start == end:
-                shares.append(Share(rows, cut.peer, cut.is_own))
-                end = rows.stop
-        return shares if end == self.site.rows else [*shares, Share(range(end, self.site.rows), None, not cuts)]
-
-    def pieces_of(self, parts: range | None) -> list[range]:
-        """Return the rows of a task, or with None all, cut where the shares end."""
-        rows = range(self.site.rows) if parts is None else self._rows_of(parts)
-        overlaps = (range(max(rows.start, each.rows.start), min(rows.stop, each.rows.stop)) for each in self._shares)
-        return list(filter(None, overlaps))
 
     # The forward pass.
 
     def output(self) -> Any:
         """Return what the module would have, or raise Unfit."""
         rules, site = self._finding.rules, self.site
-        columns = list(zip(*self._gather("outputs", self._forward, [(r.dtype, r.device) for r in rules])))
+        columns = self.division.gather(f"{self.name} outputs", self._forward, [(r.dtype, r.device) for r in rules])
         self._totals = [sum(part.denominators[0] for part in parts if part.denominators) for parts in columns]
         values = []
         for rule, parts in zip(rules, columns):
             if rule.place in self._verdict.deferred:
                 values.append(deferred.placeholder(rule.joint.shape(parts), rule.dtype, rule.device))
-            elif any(part.value is None for part in parts):
-                raise Unfit
             else:
                 values.append(rule.joint.join(parts))
         if learning := [i for i, rule in enumerate(rules) if rule.has_gradient]:
@@ -129,7 +84,7 @@ class Call:
     def _leaves(self, values: list[Any]) -> list[Any]:
         leaves = trees.leaves_of(self._finding.template)
         for place, leaf in enumerate(leaves):
-            if isinstance(leaf, torch.Tensor):  # the tensors among these are replaced below
+            if isinstance(leaf, torch.Tensor):  # all but the caches are replaced below
                 leaves[place] = deferred.DeferredObject(partial(self._whole_leaf, place))
         for place, like in self._finding.numbers.items():
             leaves[place] = deferred.Deferred.of(like, partial(self._whole_leaf, place))
@@ -166,10 +121,9 @@ class Call:
         inputs = site.cut(rows, detaches)
         with site.own_random_numbers(f"{self.name} {rows.start}"):
             containers = trees.flatten(site.run(inputs), leaves)
-        expected = trees.leaves_of(self._finding.template)
-        if containers != self._finding.containers or any(
-            trees.is_plain(a) and a != b for a, b in zip(expected, leaves)
-        ):
+        pairs = zip(trees.leaves_of(self._finding.template), leaves)
+        has_other_constants = any(trees.is_plain(expected) and expected != leaf for expected, leaf in pairs)
+        if containers != self._finding.containers or has_other_constants:
             raise Unfit
         parts = []
         for rule in self._finding.rules:
@@ -190,35 +144,6 @@ class Call:
             stack.enter_context(self.site.restored())
             yield
 
-    def _gather(
-        self, what: str, compute: Callable[[Share], list[Part]], kinds: list[tuple[Any, Any]]
-    ) -> list[list[Part]]:
-        """Return some tensors of each share, with the given types and devices. Compute those that do not arrive."""
-
-        def attempt(share: Share) -> Piece:
-            try:
-                return Piece(share.rows, self.inputs, compute(share))
-            except Exception:  # noqa: BLE001 (the whole call raises it again, unless the rows were the cause)
-                return Piece(share.rows, self.inputs, None)
-
-        pieces = {share.rows: attempt(share) for share in self._shares if share.is_own}
-        if self.is_divided:
-            others = [share for share in self._shares if not share.is_own and share.peer is not None]
-            peers = [share.peer for share in others if share.peer is not None]
-            arrived = self._course.exchange(f"{self.name} {what}", next(iter(pieces.values()), None), peers)
-            fitting = [
-                piece if piece and fingerprint.are_same(piece.inputs, self.inputs) else None for piece in arrived
-            ]
-            self._course.note_inputs(arrived=sum(map(bool, arrived)), fitting=sum(map(bool, fitting)))
-            for share, piece in zip(others, fitting):
-                if piece and piece.rows == share.rows and _is_usable(piece, len(kinds)):
-                    pieces[share.rows] = piece._replace(parts=piece.parts and list(map(_moved, piece.parts, kinds)))
-        self.is_common &= len(pieces) == len(self._shares)
-        results = [(pieces.get(share.rows) or attempt(share)).parts for share in self._shares]
-        if None in results:
-            raise Unfit
-        return [parts for parts in results if parts is not None]
-
     def _fetch(self, index: int, own: dict[range, Any]) -> Any:
         """Return the values of a deferred output."""
         rule = self._finding.rules[index]
@@ -230,7 +155,8 @@ class Call:
             return [Part(share.rows, tuple(value.shape), value, [])]
 
         self._verdict.note_use()
-        return rule.joint.join([part for (part,) in self._gather(f"{index}", compute, [(rule.dtype, rule.device)])])
+        (parts,) = self.division.gather(f"{self.name} {index}", compute, [(rule.dtype, rule.device)])
+        return rule.joint.join(parts)
 
     def _whole_leaf(self, place: int) -> Any:
         self._verdict.reject("the script uses a cache or a number that it returns for the whole batch")
@@ -275,10 +201,10 @@ class Call:
         kinds = [(site.leaves[i].dtype, site.leaves[i].device) for i in site.sources]
         joints = [Joint(Kind.ROWS if site.has_rows[i] else Kind.SUM) for i in site.sources]
         try:
-            columns = zip(*self._gather("gradients", compute, kinds)) if site.sources else ()
+            columns = self.division.gather(f"{self.name} gradients", compute, kinds) if site.sources else ()
             return [joint.join(parts) for joint, parts in zip(joints, columns)]
         except Unfit:  # this raises the error of a piece, unless only another peer has had it
-            return [joint.join(parts) for joint, parts in zip(joints, zip(*map(compute, self._shares)))]
+            return [joint.join(parts) for joint, parts in zip(joints, zip(*map(compute, self.division.shares)))]
         finally:
             self._passes.clear()
 
@@ -289,7 +215,8 @@ class Call:
         with self._repeating():
             own = site.with_tensors([tensor.view_as(tensor) for tensor in site.tensors])  # one may be given twice
             call = self.with_site(own)
-            roots = [root for share in self._shares for root in call._roots(call._pass(share.rows, False), upstream)]
+            passes = [call._pass(rows, detaches=False) for rows in self.division.pieces_of(None)]
+            roots = [root for each in passes for root in call._roots(each, upstream)]
             wanted = [*(own.leaves[i] for i in site.sources), *site.trained]
             if not roots:
                 return [None] * len(wanted)
@@ -327,19 +254,3 @@ class Divided(torch.autograd.Function):
             gradients = iter(call.differentiate_whole(upstream))
         tensors = [i for i, leaf in enumerate(site.leaves) if isinstance(leaf, torch.Tensor)]
         return None, None, *(next(gradients) if i in site.sources else None for i in tensors), *gradients
-
-
-def _ends(parts: range) -> tuple[int, int]:
-    return parts.start, parts.stop
-
-
-def _is_usable(piece: Piece, count: int) -> bool:
-    """A value that is not a number may come from a broken peer, so this one computes it again."""
-    parts = [part for part in piece.parts or () if part.value is not None and part.denominators[:1] != [0]]
-    is_complete = piece.parts is None or len(piece.parts) == count
-    return is_complete and not any(part.value.isnan().any() for part in parts)
-
-
-def _moved(part: Part, kind: tuple[Any, Any]) -> Part:
-    dtype, device = kind
-    return part if part.value is None else part._replace(value=part.value.to(device, dtype))

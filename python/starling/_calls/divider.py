@@ -119,7 +119,7 @@ class Divider:
         if steps is not None and not all(id(p) in steps.places for p in site.trained):
             verdict.reject("it has parameters that were not trained when the run began")
         elif steps is not None:
-            verdict.count(site)
+            verdict.count(site, steps.sums)
         return verdict
 
     def _call_layers(self, run: Callable[[], Any]) -> Any:

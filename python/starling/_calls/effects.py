@@ -54,7 +54,9 @@ def _is_of_library(function: Any) -> bool:
 
 def observe(site: Site, args: tuple[Any, ...], options: dict[str, Any], run: Callable[[], Any]) -> Observation:
     """Run a call with the script's own arguments."""
-    state, numbers, versions = _state_of(site), _host_numbers(), list(map(_version, site.tensors))
+    state, numbers = _state_of(site), _host_numbers()
+    inputs = [leaf for leaf in trees.leaves_of((args, options)) if isinstance(leaf, torch.Tensor)]
+    versions = list(map(_version, inputs))
     arguments = [_describe(each, MAX_DEPTH) for each in (*args, *options.values())]
     results = _Results()
     with results, torch.autograd.graph.saved_tensors_hooks(results.pack, _unpack):
@@ -62,15 +64,16 @@ def observe(site: Site, args: tuple[Any, ...], options: dict[str, Any], run: Cal
     returns = next((i for i, each in enumerate(args) if each is output and isinstance(each, dict)), None)
     pairs = enumerate(zip(arguments, (*args, *options.values())))
     has_changed = any(i != returns and before != _describe(now, MAX_DEPTH) for i, (before, now) in pairs)
+    has_changed |= versions != list(map(_version, inputs))
     after = _state_of(site)
     effect = ""
-    if has_changed or versions != list(map(_version, site.tensors)):
+    if has_changed:
         effect = ARGUMENTS
     elif name := next((name for name in {**state, **after} if state.get(name) != after.get(name)), ""):
         effect = f"it changes {name[1]}"
     elif numbers != _host_numbers():
         effect = "it draws random numbers from Python or NumPy"
-    elif results.outlive(trees.leaves_of(output), [*site.tensors, *site.parameters, *site.module.buffers()]):
+    elif results.outlive(trees.leaves_of(output), [*inputs, *site.parameters, *site.module.buffers()]):
         effect = "it keeps a tensor that it has computed"
     return Observation(output, effect, returns)
 

@@ -59,6 +59,8 @@ class Joint(NamedTuple):
         """Return the whole as a new tensor."""
         self.shape(parts)
         values = [part.value for part in parts]
+        if any(value is None for value in values):
+            raise Unfit
         if self.kind is Kind.ROWS:
             return torch.cat(values, self.dim)
         if self.kind is Kind.SAME:

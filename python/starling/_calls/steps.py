@@ -19,6 +19,7 @@ from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from . import gradients, trees, trial
 from .call import Call
+from .division import Division
 from .gradients import Gradients
 from .joints import Unfit
 from .outputs import Outputs, Piece
@@ -115,11 +116,12 @@ class Steps:
                 with uses.unwatched():
                     if step.is_audited and site.trained and not self.awaits_sum:
                         self._audit(step, site)
+                    cuts = () if verdict.is_timed else self._cuts
+                    division = Division(self, site, cuts, step.batch.layout.parts, verdict.grain)
                     try:
-                        cuts = () if verdict.is_timed else self._cuts
-                        return Call(self, site, verdict, name, cuts, step.batch.layout.parts).output()
+                        return Call(self, site, verdict, name, division).output()
                     except Unfit:
-                        pass
+                        verdict.note_unfit()
         with site.own_random_numbers(f"{name} 0"):
             return run()
 
@@ -162,11 +164,11 @@ class Steps:
     def propagate(self, call: Call, upstream: Sequence[Any]) -> dict[range, list[Any]]:
         """See Course."""
         step = self.step
-        if self._gradients is None or not isinstance(step, SharedStep) or not call.is_divided:
-            return {rows: call.backward(rows, upstream) for rows in call.pieces_of(None)}
+        if self._gradients is None or not isinstance(step, SharedStep) or not call.division.is_divided:
+            return {rows: call.backward(rows, upstream) for rows in call.division.pieces_of(None)}
         self._propagated.append((call, [None if each is None else each.clone() for each in upstream]))
         with self._gradients.of_rows():
-            known = {rows: call.backward(rows, upstream) for rows in call.pieces_of(step.answer.task)}
+            known = {rows: call.backward(rows, upstream) for rows in call.division.pieces_of(step.answer.task)}
             step.pause_upload()
         return known
 
@@ -244,15 +246,15 @@ class Steps:
 
     def _repeat(self, parts: range | None) -> None:
         for call, upstream in self._propagated:
-            for rows in call.pieces_of(parts):
+            for rows in call.division.pieces_of(parts):
                 call.backward(rows, upstream)
 
     def _fingerprint(self, scale: float) -> list[float]:
         """Describe the inputs of the divided calls, and the gradient of the script's loss, which shows its labels."""
-        calls = [call for call, _ in self._propagated]
-        is_common = all(call.is_common for call in calls)
+        divisions = [call.division for call, _ in self._propagated]
+        is_common = all(each.is_common for each in divisions)
         loss = fingerprint.size_of([each for _, upstream in self._propagated for each in upstream]) if is_common else 0
-        return [loss / scale, *(min(sum(slots), 1e30) for slots in zip(*(call.inputs for call in calls)))]
+        return [loss / scale, *(min(sum(slots), 1e30) for slots in zip(*(each.inputs for each in divisions)))]
 
 
 def _share_of(step: SharedStep) -> float:

@@ -95,12 +95,15 @@ def score(tensors: list[Any]) -> Any:
     return total
 
 
-def conduct(site: Site) -> Finding:
-    """Run the first rows of a call together and in two pieces, and undo what that has changed."""
+def conduct(site: Site, of_all: list[Any] | None = None) -> Finding:
+    """Run the first rows of a call together and in two pieces, and undo what that has changed.
+
+    of_all has the leaves of the output for all rows, unless dropout or BatchNorm have changed that.
+    """
     with gradients.unwatched(), steady(site):
         snapshot = Snapshot(site.module)
         try:
-            return _compare(site)
+            return _compare(site, of_all)
         except Failed:
             raise
         except Unfit:
@@ -112,7 +115,7 @@ def conduct(site: Site) -> Finding:
             snapshot.restore()
 
 
-def _compare(site: Site) -> Finding:
+def _compare(site: Site, of_all: list[Any] | None) -> Finding:
     count = min(site.rows, ROWS)
     inputs, sizes = site.cut(range(count)), list[int]()
     with torch.nn.modules.module.register_module_forward_hook(lambda _, __, output: sizes.append(bytes_of(output))):
@@ -144,6 +147,8 @@ def _compare(site: Site) -> Finding:
                 continue
             rules.append(Rule(place, joint, leaf.dtype, leaf.device, leaf.requires_grad))
             joined.append(value)
+            if of_all is not None and joint.kind is Kind.ROWS:
+                _check_start(of_all[place], leaf, joint.dim, tolerance)
         elif trees.is_plain(leaf) and any(each[place] != leaf for each in pieces):
             raise Failed("it returns a number or a list that depends on its rows")
     if expected is not None and _differs(_gradient(joined, sources), expected, tolerance):
@@ -177,6 +182,13 @@ def _check_graph(tensors: list[Any], sources: list[Any]) -> None:
         is_leaf = type(node).__name__ == "AccumulateGrad"
         if is_leaf and id(node.variable) not in known or type(node).__name__ == "DividedBackward":
             raise Failed("it uses a trained tensor that is neither its parameter nor its argument")
+
+
+def _check_start(of_all: Any, of_first: Any, dim: int, tolerance: float) -> None:
+    """A model may relate its rows only if it has many. One that drops padding may give the first rows another shape."""
+    start = of_all.narrow(dim, 0, of_first.shape[dim])
+    if start.shape == of_first.shape and _differs(_sample(of_first), _sample(start), tolerance):
+        raise Unfit
 
 
 def _gradient(tensors: list[Any], sources: list[Any]) -> Any:

@@ -19,8 +19,9 @@ from .timers import Timer
 
 ATTEMPTS = 2  # to observe a call without effects; the first may fill a cache
 TRIALS = 8  # that may be inconclusive
-FIRST_REPETITION, REPETITION_FACTOR = 64, 4  # of a trial, in calls
-TIMED = {16**i for i in range(8)}  # calls; the first may include a warm-up
+FIRST_REPETITION, REPETITION_FACTOR = 64, 4  # of a trial, in steps
+TIMED = {16**i for i in range(1, 8)}  # steps besides the first with a call, which may include a warm-up
+MISFITS = 3  # calls in a row whose pieces do not fit together
 MAX_SIGNATURES = 32  # of one module
 # The tensors of a call travel if they have at most SMALL bytes, or a byte for each of the module's weights, which is
 # what its gradient needs in 8 bits, or one for ACTIVATIONS that its layers compute.
@@ -42,6 +43,10 @@ class Verdict:
         self.backward = Timer()
         self._attempts = 0
         self._calls = 0
+        self._step = 0  # of the last of those; a call that only some peers make must not change what follows
+        self._first_step: int | None = None
+        self._misfits = 0
+        self._last_misfit = 0  # the call
         self._labels = 0
         self._next_trial = FIRST_REPETITION
         self._last_use = -2  # the call of which the script has last used a deferred output
@@ -56,7 +61,7 @@ class Verdict:
     @property
     def is_timed(self) -> bool:
         """Whether the current call stays whole, to show the time of one machine."""
-        return self._calls in TIMED and not verification.is_wanted()
+        return (self._step == self._first_step or self._step in TIMED) and not verification.is_wanted()
 
     def is_regular(self, step: int) -> bool:
         """Count a call without gradients, and report whether the last step had one too, unlike an evaluation."""
@@ -81,12 +86,21 @@ class Verdict:
             self.reject(LARGE)
         self._last_use = self._calls
 
-    def count(self, site: Site) -> None:
+    def note_unfit(self) -> None:
+        """Note that the current call has to be made whole after all."""
+        self._misfits = self._misfits + 1 if self._last_misfit == self._calls - 1 else 1
+        self._last_misfit = self._calls
+        if self._misfits >= MISFITS:
+            self.reject("it fails on its pieces, or their outputs do not fit together")
+
+    def count(self, site: Site, step: int) -> None:
         """Count a call that is about to be divided, and now and then repeat the trial."""
         if self.finding is None:
             return
         self._calls += 1
-        if self._calls >= self._next_trial:
+        self._step = step
+        self._first_step = step if self._first_step is None else self._first_step
+        if step - self._first_step >= self._next_trial:
             self._next_trial *= REPETITION_FACTOR
             try:
                 trial.conduct(site)
@@ -119,7 +133,7 @@ class Verdict:
             self.reject("it has no gradient, and is in training mode")
             return
         try:
-            finding = trial.conduct(site)
+            finding = trial.conduct(site, None if has_drawn or normalises else trees.leaves_of(seen.output))
             self.deferred = _deferred(site, finding, trees.leaves_of(seen.output))
         except trial.Failed as failure:
             if not isinstance(failure, trial.Inconclusive) or self._attempts >= TRIALS:

@@ -27,14 +27,24 @@ def obstacle_of(model: Any, start: Start) -> str:
     return refusals.FEW_ROWS.format(needed, rows) if rows < needed else ""
 
 
+def agree_on_calls(mesh: Mesh, prefers: bool) -> bool:
+    """Report whether the speaker divides calls, and stop the script if the peers cannot share at all.
+
+    The speaker's note has its number of processes, or True for one process that divides calls. Release 0.5.0 takes
+    that for 1, and its agent then learns that the peers differ.
+    """
+    if not mesh.session.clock.reading.sharing:
+        refuse(refusals.NO_SHARING)
+    agreed = ranks.from_first(partial(board.agree, "ranks", prefers or mesh.ranks))
+    if agreed != mesh.ranks:
+        refuse(refusals.OTHER_RANKS)
+    return agreed is True
+
+
 def begin(
     mesh: Mesh, model: Any, engine: Any, optimizers: Callable[[], list[Any]], start: Start, is_sum: bool
 ) -> Steps:
     """Return the steps of a model in the run. engine is that of DeepSpeed, or None."""
-    if not mesh.session.clock.reading.sharing:
-        refuse(refusals.NO_SHARING)
-    if ranks.from_first(partial(board.agree, "ranks", mesh.ranks)) != mesh.ranks:
-        refuse(refusals.OTHER_RANKS)
     steps = Steps(mesh, engine, optimizers, _rows(start), _least(model), is_sum)
     if not steps.sharing.offers:
         refuse(refusals.DECLINED)

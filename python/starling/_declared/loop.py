@@ -7,11 +7,11 @@ import logging
 import sys
 import weakref
 from collections.abc import Callable
+from contextlib import nullcontext
 from typing import Any
 
 import torch
 
-from .._agent import board
 from .._auto import command
 from .._clock.overhead import overhead
 from .._hooks import backward, fetching, gradients, step
@@ -48,9 +48,7 @@ class Loop:
         self._may_attach = may_attach
         self._rival = calls
         calls.defers = True
-        self._outside: int | None = (
-            None  # the nanoseconds of its first batch outside the model, until its backward pass
-        )
+        self._outside: int | None = None  # the nanoseconds of its first batch outside the model
         self._batches = Batches(overhead.of(self._before_batch))
         self._calls = Calls()
         self._doubts = Doubts(self._give_up)
@@ -84,7 +82,8 @@ class Loop:
         if self._is_aside:
             return None
         if self._steps is None and self._batches.has_trained and self._is_patched and not self._rival.is_undecided:
-            self._join()
+            with self._rival.unfrozen() if self._rival.can_divide else nullcontext():
+                self._join()
         if self._is_aside:
             return None
         if self._steps is None:
@@ -228,7 +227,7 @@ class Loop:
         with generators.in_common():
             mesh = join_run(model, self._rival.optimizers() if may_yield else optimizers(), joining.LOOP)
         is_outside = (self._outside or 0) > max(PASSES * self._rival.observed, LEAST_OUTSIDE)
-        if may_yield and board.agree("divides calls", not is_outside) is True:
+        if joining.agree_on_calls(mesh, prefers=may_yield and not is_outside):
             self._rival.begin(mesh)
             return
         self._rival.end()

@@ -66,5 +66,6 @@ class Whole:
         """End the loop."""
         self._sharing.close()
         self._mesh.session.sharing = None
+        self._mesh.session.generators.take_over()
         if self._guided:
             self._guided.close()

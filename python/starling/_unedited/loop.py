@@ -6,6 +6,8 @@ import atexit
 import logging
 import sys
 import weakref
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from .._auto import command, plain
@@ -40,6 +42,7 @@ class Loop(Listener):
         # These describe the script until it joins.
         self._called: dict[int, Any] = {}  # the outermost modules with trained parameters
         self._verdicts: set[Verdict] = set()  # on their calls
+        self._trained: dict[int, Any] = {}  # their parameters that have required a gradient
         self._rows = 0  # the most in one of those
         self._has_differentiated = False
         self._has_stepped = False
@@ -73,6 +76,15 @@ class Loop(Listener):
 
         return joining.model_of(sorted(self._called.values(), key=place), trained)
 
+    @contextmanager
+    def unfrozen(self) -> Iterator[None]:
+        """Make the run include the parameters that are frozen only for now, such as those of a GAN's critic."""
+        with ExitStack() as stack:
+            for p in self._trained.values():
+                stack.callback(p.requires_grad_, p.requires_grad)
+                p.requires_grad_()
+            yield
+
     def add(self, optimizer: Any) -> None:
         """Follow a new optimizer. The first one patches PyTorch."""
         if not self.follows() or not calls.is_supported():
@@ -91,6 +103,7 @@ class Loop(Listener):
         self._steps = steps
         self._divider.steps = steps.divided
         self._called = {}
+        self._trained = {}
         self._tell_reasons()
         atexit.register(self._finish, steps)
 
@@ -103,6 +116,7 @@ class Loop(Listener):
         self._has_ended = True
         self._steps = None
         self._called = {}
+        self._trained = {}
         self._verdicts = set()
 
     def follows(self) -> bool:
@@ -114,13 +128,14 @@ class Loop(Listener):
         if self._steps is not None:
             return
         self._called.setdefault(id(site.module), site.module)
+        self._trained.update((id(p), p) for p in site.trained)
         self._rows = max(self._rows, site.rows)
         if self.defers or not self._has_stepped or not self.optimizers():
             return
         if not command.LOSS and plain.may_attach_later():
             self.end()
             return
-        with generators.in_common():
+        with self.unfrozen(), generators.in_common():
             self.begin(joining.join(self.model(), self.optimizers(), "a PyTorch loop"))
 
     def after_call(self, site: Site, verdict: Verdict) -> None:

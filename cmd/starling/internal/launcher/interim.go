@@ -64,8 +64,8 @@ func rankUnfinished(views []View) []View {
 	return ranked
 }
 
-// returnBeforeFresh delivers the files of an unfinished run that cannot resume, before a new run replaces it. No command
-// has done so if the run has ended unattended.
+// returnBeforeFresh delivers the files of an unfinished run that cannot resume, before a new run replaces it.
+// No command has done so if the run has ended unattended.
 func (l *Launcher) returnBeforeFresh(ctx context.Context) error {
 	last, err := l.Load()
 	if err != nil || !last.CannotResume() || last.HasInterim || last.Stage == Done || last.Stage == Delivering {

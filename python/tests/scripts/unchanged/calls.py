@@ -208,6 +208,30 @@ def related_gradients():
     return classify(Module(forward))
 
 
+def related_if_many():
+    return classify(Module(lambda self, x: self.net(x + x.flip(0) * (len(x) > 8))))
+
+
+def misfit():
+    """From its fifth step on, the width of its output depends on its rows."""
+    model = Module(lambda self, x, width: self.net(x)[:, : min(len(x), 6) - 2 if width else None])
+    return train(model, lambda step: model(batch()[0], int(step > 4)).square().mean())
+
+
+def frozen_critic():
+    generator, critic = network(WIDTH, WIDTH), network(WIDTH, 1)
+    optimizers = [torch.optim.SGD(each.parameters(), 0.05) for each in (critic, generator)]
+    for step in range(STEPS):
+        for i, each in enumerate((critic, generator)):
+            each.requires_grad_(i == step % 2)
+        loss = functional.softplus((-1) ** step * critic(generator(torch.randn(ROWS, WIDTH)))).mean()
+        optimizers[step % 2].zero_grad()
+        loss.backward()
+        optimizers[step % 2].step()
+        result["losses"].append(loss.item())
+    return nn.ModuleList([generator, critic])
+
+
 def noise():
     return classify(Module(lambda self, x: self.net(x + torch.randn_like(x))))
 
