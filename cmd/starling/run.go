@@ -21,8 +21,8 @@ import (
 const runLong = `Runs your training command as several peers, on this machine or on the hosts
 that you name. The peers share each batch and take the step of one machine, also
 if one of them is slow or dies. If they cannot share batches, they average their
-models. Hugging Face, Lightning and Keras trainers need no edit, and neither does
-a plain PyTorch loop.
+models. Hugging Face, Lightning and Keras trainers need no edit, and neither
+does a plain PyTorch loop.
 
 It copies itself and the current folder to each host over ssh, checks Python and
 the script's packages there, starts a private run, and shows its progress. At

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
 )
 
 const (
@@ -184,8 +185,9 @@ func (m *Machine) expects(l *link, id CallID) bool {
 }
 
 // isProven reports whether a peer's outputs may enter the loss of the others. An audit that outvotes the peer later in
-// the step could not undo that.
+// the step could not undo that. Other labels show only while all peers have the same outputs, and spoil none.
 func (l *link) isProven() bool {
-	isInDoubt := l.Standing.IsNew() || l.Standing.IsDoubted() || l.Standing.IsExcluded()
+	hasOtherData := l.Standing.Fault.Subject == audit.Data
+	isInDoubt := l.Standing.IsNew() || l.Standing.IsDoubted() && !hasOtherData || l.Standing.IsExcluded()
 	return l.Offer.Audits == "" || !isInDoubt
 }

@@ -43,7 +43,7 @@ class Division:
         self._grain = grain
         self.is_divided = bool(cuts)
         self.is_common = self.is_divided  # all peers have seen the same bits of each piece
-        self.inputs = fingerprint.of_call(site.leaves) if cuts else []
+        self.inputs = fingerprint.of_call(site.leaves)
         self.shares: list[Share] = []
         end = 0
         for cut in cuts:

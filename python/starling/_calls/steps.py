@@ -69,6 +69,7 @@ class Steps:
         self._names: Counter[str] = Counter()  # of its calls so far
         self._gradients: Gradients | None = None  # from its first backward pass on
         self._propagated: list[tuple[Call, Sequence[Any]]] = []  # its divided calls, each with its gradient
+        self._inputs: list[list[float]] = []  # the fingerprints of those, and of the calls that it has timed
 
     @property
     def awaits_sum(self) -> bool:
@@ -87,6 +88,7 @@ class Steps:
         self._names.clear()
         self._gradients = None
         self._propagated = []
+        self._inputs = []
         if isinstance(step, SharedStep):
             self._cuts = step.answer.cuts
             step.completion = self.sum
@@ -164,6 +166,7 @@ class Steps:
     def propagate(self, call: Call, upstream: Sequence[Any]) -> dict[range, list[Any]]:
         """See Course."""
         step = self.step
+        self._inputs.append(call.division.inputs)
         if self._gradients is None or not isinstance(step, SharedStep) or not call.division.is_divided:
             return {rows: call.backward(rows, upstream) for rows in call.division.pieces_of(None)}
         self._propagated.append((call, [None if each is None else each.clone() for each in upstream]))
@@ -250,11 +253,10 @@ class Steps:
                 call.backward(rows, upstream)
 
     def _fingerprint(self, scale: float) -> list[float]:
-        """Describe the inputs of the divided calls, and the gradient of the script's loss, which shows its labels."""
-        divisions = [call.division for call, _ in self._propagated]
-        is_common = all(each.is_common for each in divisions)
+        """Describe the inputs of the calls, and the gradient of the script's loss, which shows its labels."""
+        is_common = all(call.division.is_common for call, _ in self._propagated)
         loss = fingerprint.size_of([each for _, upstream in self._propagated for each in upstream]) if is_common else 0
-        return [loss / scale, *(min(sum(slots), 1e30) for slots in zip(*(each.inputs for each in divisions)))]
+        return [loss / scale, *(min(sum(slots), 1e30) for slots in zip(*self._inputs))]
 
 
 def _share_of(step: SharedStep) -> float:

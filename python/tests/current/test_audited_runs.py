@@ -13,7 +13,8 @@ LONG_LOOPS = [pytest.param(loop, marks=pytest.mark.long) for loop in ("trainer",
 
 def run(folder, loop, words, peers=2, code=0):
     flags = f"--peers={peers} --set=train.batches=shared --set=train.min_bits=32"
-    return launch(folder, f"audited.py {loop} {words}", flags + " --loss=mean" * (loop == "declared"), code)
+    is_plain = loop in ("declared", "plain")  # the script names a Trainer, so only the option makes those attach
+    return launch(folder, f"audited.py {loop} {words}", flags + " --loss=mean" * is_plain, code)
 
 
 def assert_lone_weights(folder, loop):
@@ -29,7 +30,16 @@ def method(output):
     return re.search(r"^method +(.*)", output, re.MULTILINE)[1]
 
 
-@pytest.mark.parametrize("loop", LONG_LOOPS)
+@pytest.mark.long
+@pytest.mark.parametrize(("fault", "cause"), [("tanh", "its gradient differs"), ("collator", "gets other inputs")])
+def test_a_host_whose_calls_compute_something_else_never_counts(tmp_path, fault, cause):
+    output = run(tmp_path, "plain", f"peer-2:{fault}")
+    (line,) = (line for line in warnings(output) if "initial weights" not in line)
+    assert cause in line, output
+    assert_lone_weights(tmp_path, "plain")
+
+
+@pytest.mark.parametrize("loop", LONG_LOOPS[:3])
 @pytest.mark.parametrize(("fault", "cause"), [("tanh", "another loss"), ("collator", "other data")])
 def test_a_host_that_computes_something_else_never_counts(tmp_path, loop, fault, cause):
     output = run(tmp_path, loop, f"peer-2:{fault}")
