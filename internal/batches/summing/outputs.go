@@ -185,9 +185,10 @@ func (m *Machine) expects(l *link, id CallID) bool {
 }
 
 // isProven reports whether a peer's outputs may enter the loss of the others. An audit that outvotes the peer later in
-// the step could not undo that. Other labels show only while all peers have the same outputs, and spoil none.
+// the step could not undo that. Other data spoil no output, because the trainers compare their inputs, and they must
+// have the same outputs to compare their labels.
 func (l *link) isProven() bool {
 	hasOtherData := l.Standing.Fault.Subject == audit.Data
-	isInDoubt := l.Standing.IsNew() || l.Standing.IsDoubted() && !hasOtherData || l.Standing.IsExcluded()
+	isInDoubt := (l.Standing.IsNew() || l.Standing.IsDoubted()) && !hasOtherData || l.Standing.IsExcluded()
 	return l.Offer.Audits == "" || !isInDoubt
 }

@@ -10,10 +10,13 @@ from .._summing.step import SharedStep, Step
 from ..mesh import Mesh
 from .divider import Divider, Listener
 from .site import Site
-from .steps import OTHER_INPUTS, Steps, layout_of, prepare
+from .steps import Steps, layout_of, prepare
 from .verdicts import Verdict
 
 PATIENCE = 3  # shared steps in a row that cannot be divided
+OTHER_INPUTS = (
+    "its model gets other inputs than those of the other peers; give all the same files, and each generator a seed"
+)
 WHOLE = Piece(0, range(1), 1)  # the loop trains this, whatever its task is
 
 

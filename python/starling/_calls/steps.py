@@ -29,9 +29,6 @@ from .verdicts import Verdict
 MAX_PARTS = 4096  # of a step; each needs a value in the vector
 AUDITED_ROWS = 2
 EXACT_INTEGERS = 1 << 24  # in float32
-OTHER_INPUTS = (
-    "its model gets other inputs than those of the other peers; give all the same files, and each generator a seed"
-)
 
 
 def layout_of(rows: int) -> Layout:

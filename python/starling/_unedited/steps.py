@@ -17,8 +17,6 @@ from ..mesh import Mesh
 
 log = logging.getLogger("starling")
 
-OTHER_CALLS = "its script makes other calls than those of the other peers; let no branch depend on the host or the time"
-
 
 class Steps:
     """Begins a step on demand, and gives the agent its turn before the next."""
@@ -72,8 +70,10 @@ class Steps:
         if self.divided.has_differed and not self._is_apart:
             self._is_apart = True
             self.sharing.close()
-            why = divided.OTHER_INPUTS if self.divided.has_other_inputs else OTHER_CALLS
-            log.warning("this peer trains on alone, because %s", why)
+            log.warning(
+                "this peer trains on alone, because its model gets other calls or other inputs than at the other "
+                "peers: give all the same files, seed each generator, and let no branch depend on the host or the time"
+            )
         batch = Batch(self._layout, self._turns.steps, 0, 1)
         self._step = self.divided.begin(batch, whole=self._is_apart or not self.divided.divisible)
 

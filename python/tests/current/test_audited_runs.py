@@ -31,7 +31,9 @@ def method(output):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("fault", "cause"), [("tanh", "its gradient differs"), ("collator", "gets other inputs")])
+@pytest.mark.parametrize(
+    ("fault", "cause"), [("tanh", "its gradient differs"), ("collator", "other calls or other inputs")]
+)
 def test_a_host_whose_calls_compute_something_else_never_counts(tmp_path, fault, cause):
     output = run(tmp_path, "plain", f"peer-2:{fault}")
     (line,) = (line for line in warnings(output) if "initial weights" not in line)
@@ -80,7 +82,7 @@ def test_the_run_has_the_first_hosts_weights_and_no_loss_scale(tmp_path, loop):
 def test_there_is_no_false_alarm(tmp_path, loop, words, verdicts):
     output = run(tmp_path, loop, words)
     if loop == "plain" and words == "augments":  # its peers must have the same inputs
-        assert warnings(output) and all("gets other inputs" in line for line in warnings(output)), output
+        assert warnings(output) and all("other calls or other inputs" in line for line in warnings(output)), output
         return
     assert not warnings(output) and method(output).partition(":")[0] in verdicts, output
 

@@ -44,8 +44,8 @@ def test_three_unequal_peers_lose_no_sample_with_a_killed_one(tmp_path):
     ("words", "line"),
     [
         ("lone_call", "method     exact"),
-        ("other_branch", "makes other calls"),
-        ("other_inputs", "gets other inputs"),
+        ("other_branch", "gets other calls"),
+        ("other_inputs", "or other inputs"),
         ("other_labels", "have other data"),
     ],
 )
