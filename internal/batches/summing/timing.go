@@ -89,12 +89,7 @@ func (t *timing) addLone(work protocol.Duration) {
 
 // meanWork is medianWork for a loop that divides calls. Its steps may differ widely, as those of a GAN's two models do.
 func (t *timing) meanWork(o Offer) protocol.Duration {
-	tasks := t.tasks[max(len(t.tasks)-judgedSteps, 0):]
-	var times []protocol.Duration
-	for _, task := range tasks {
-		times = append(times, t.workOf(task, t.callShare, o))
-	}
-	return mean(times)
+	return mean(t.worksOf(t.tasks[max(len(t.tasks)-judgedSteps, 0):], t.callShare, o))
 }
 
 // addWhole first converts the earlier tasks of whole micro-batches to the trainer's current speed.
@@ -173,25 +168,30 @@ func (t *timing) isStale(now protocol.Time) bool { return t.recent < 2 || now >=
 
 // medianWork returns the time of a usual batch that some tasks imply.
 func (t *timing) medianWork(tasks []timedTask, callShare float64, o Offer) protocol.Duration {
-	var times []protocol.Duration
+	return median(t.worksOf(tasks, callShare, o))
+}
+
+func (t *timing) worksOf(tasks []timedTask, callShare float64, o Offer) (times []protocol.Duration) {
 	for _, task := range tasks {
 		times = append(times, t.workOf(task, callShare, o))
 	}
-	return median(times)
+	return times
 }
 
 func (t *timing) speed(o Offer) Speed {
 	s := Speed{CallShare: t.callShare, Overlap: t.overlap(o)}
-	s.Cost.Work = t.medianWork(t.recentTasks(), t.callShare, o)
 	if len(t.fixed) > 1 {
 		s.Cost.Fixed = median(t.fixed)
 		s.Coding = median(t.coding)
 		s.Own = median(t.own)
 	}
-	switch {
-	case o.Calls:
+	if o.Calls {
 		s.Cost.Work = t.meanWork(o)
 		s.Whole = mean(t.lone)
+		return s
+	}
+	s.Cost.Work = t.medianWork(t.recentTasks(), t.callShare, o)
+	switch {
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
 		s.Whole = s.Cost.Work
 	case len(t.whole) > 1:

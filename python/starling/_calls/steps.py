@@ -12,10 +12,11 @@ from .._clock.overhead import overhead
 from .._hooks import gradients as uses
 from .._summing import fingerprint
 from .._summing.audit import Method
-from .._summing.batch import Batch, Layout
+from .._summing.batch import MAX_PARTS, Batch, Layout
 from .._summing.instruction import Action, Cut
 from .._summing.sharing import Sharing
 from .._summing.step import SharedStep, Step
+from .._summing.vector import EXACT_INTEGERS
 from ..mesh import Mesh
 from . import gradients, trees, trial
 from .call import Call
@@ -26,9 +27,7 @@ from .outputs import Outputs, Piece
 from .site import Site
 from .verdicts import Verdict
 
-MAX_PARTS = 4096  # of a step; each needs a value in the vector
 AUDITED_ROWS = 2
-EXACT_INTEGERS = 1 << 24  # in float32
 
 
 def layout_of(rows: int) -> Layout:

@@ -12,11 +12,10 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._devices.settings import assign
-from .._summing.vector import TALLIES
+from .._summing.vector import EXACT_INTEGERS, TALLIES
 
 log = logging.getLogger("starling")
 
-EXACT_INTEGERS = 1 << 24  # in float32
 TERMS = 3  # in float32 that add up to a rate; a rounded one would give the models other bits
 MAX_GROUPS = (TALLIES - 1) // TERMS
 

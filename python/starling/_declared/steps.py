@@ -6,13 +6,14 @@ from collections.abc import Callable
 from statistics import fmean
 from typing import Any
 
+from .._calls import gradients
 from .._clock.overhead import overhead
 from .._devices.shards import is_sharded
 from .._loops.gain import GradientScale
 from .._session import verification
 from .._summing import fingerprint
 from .._summing.audit import Method
-from .._summing.batch import Batch, Layout, Piece
+from .._summing.batch import MAX_PARTS, Batch, Layout, Piece
 from .._summing.instruction import Action
 from .._summing.sharing import Sharing
 from .._summing.step import SharedStep, Step
@@ -21,7 +22,6 @@ from ..mesh import Mesh
 from .course import Course
 from .passes import Portion, portion_of, whole
 
-MAX_PARTS = 4096  # of a step; each needs a value in the vector
 TIMED_STEPS = 2  # the first shared ones keep their batches whole, and so show the time of one machine
 
 
@@ -78,9 +78,9 @@ class Steps:
             self._step.resume_work()
             return
         # The script may still read its gradients, so a shared step must leave them alone.
-        gradients = [] if self.sharing.stays_alone else self._take_gradients()
+        earlier = [] if self.sharing.stays_alone else gradients.take(self._parameters)
         self._step = step = self.sharing.begin(Batch(self._layout, self._turns.steps, 0, 1))
-        self._add_gradients(gradients)
+        gradients.add(self._parameters, earlier)
         (piece,) = step.task
         step.begin_work(piece)
         self._is_timed = True
@@ -127,7 +127,7 @@ class Steps:
         self._modes = self._current_modes()
         if isinstance(self._step, SharedStep):
             if not self._shares:
-                self._earlier = self._take_gradients()
+                self._earlier = gradients.take(self._parameters)
             self._step.has_all_rows = portion.is_common and (self._step.has_all_rows or not self._shares)
             share = self._piece.share if portion.is_common else portion.share
         else:  # the batch was divided while it was read ahead
@@ -196,7 +196,7 @@ class Steps:
             self.mesh.log(loss=sum(step.losses) if isinstance(step, SharedStep) else loss)
         self.lacks_rows = step.lacks_parts if isinstance(step, SharedStep) else self._is_partial
         self._is_partial = False
-        self._add_gradients(self._earlier)
+        gradients.add(self._parameters, self._earlier)
         self._earlier = []
         self.is_summed = True
         if self.reuses_batches and not ends_pass:  # the batch's next forward pass needs noise of its own
@@ -222,14 +222,3 @@ class Steps:
         """Give the agent a turn for all complete steps."""
         self.turn()
         self._turns.end_loop()
-
-    def _take_gradients(self) -> list[Any]:
-        gradients = [p.grad for p in self._parameters]
-        for p in self._parameters:
-            p.grad = None
-        return gradients
-
-    def _add_gradients(self, gradients: list[Any]) -> None:
-        for p, gradient in zip(self._parameters, gradients):
-            if gradient is not None:
-                p.grad = gradient if p.grad is None else gradient.add_(p.grad)

@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from .instruction import Instruction
 
+MAX_PARTS = 4096  # of a step whose loop chooses their number; each needs a value in the vector
+
 
 class Layout(NamedTuple):
     """The full batch of a loop's step, and what the loop can do with it."""

@@ -20,7 +20,8 @@ MAX_ITEMS = 256  # of a container whose items are searched too
 MAX_VALUES = 1 << 24  # of all tensors that are copied
 DAMAGE = 0.5  # a distance of two gradients that no rounding explains
 GRAPH_NODES = 32
-# The distance that rounding explains in a trial, as a share of the length of the whole result.
+# The distance that rounding explains in a trial, as a share of the length of the whole result. Kernels round
+# differently for other shapes.
 FLOAT32_TOLERANCE = 0.003
 HALF_TOLERANCE = 0.1
 # Whether a graph has these depends on dropout, and on the number and the layout of the rows.

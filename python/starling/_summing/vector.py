@@ -15,6 +15,7 @@ from .gradients import Gradients
 from .scales import LossScale
 
 TALLIES = 64
+EXACT_INTEGERS = 1 << 24  # a tally holds all smaller ones without rounding
 
 
 class Sections(NamedTuple):

@@ -11,8 +11,8 @@ from typing import Any
 import torch
 
 from ..._loops.sharing import select_rows
+from ..._summing.fingerprint import IGNORED
 
-IGNORED = -100  # the label of a token without a loss
 MIN_WIDTH = 2  # a language model needs a token to predict
 ALIGNMENT = 8  # tokens; kernels in half precision are quickest for its multiples
 COARSE_STEP = 64  # tokens

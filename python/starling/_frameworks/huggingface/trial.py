@@ -11,12 +11,15 @@ import torch
 from ..._hooks.trainer import overriding
 from ..._loops.sharing import fresh
 from ..._summing import sketch
-from ..._summing.traces import Snapshot, check_unchanged, is_batch_norm, without_dropout
+from ..._summing.traces import (
+    FLOAT32_TOLERANCE,
+    HALF_TOLERANCE,
+    Snapshot,
+    check_unchanged,
+    is_batch_norm,
+    without_dropout,
+)
 from .micro_batch import MicroBatch, Weighting
-
-# The distance that rounding explains, as a share of the gradient's length. Kernels round differently for other shapes.
-FLOAT32_TOLERANCE = 0.003
-HALF_TOLERANCE = 0.1
 
 Train = Callable[[Any, float], Any]  # runs training_step on inputs that have a share of their micro-batch's rows
 
