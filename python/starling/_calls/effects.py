@@ -10,6 +10,7 @@ import sys
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -149,7 +150,9 @@ def _attributes(layer: Any) -> Iterator[tuple[str, Any]]:
 
 def _sum_of(buffer: Any) -> str:
     """A change through the attribute data leaves the version of a tensor as it is."""
-    return repr(buffer.detach().sum().item())
+    with suppress(Exception):  # not every type can be summed
+        return repr(buffer.detach().sum().item())
+    return ""
 
 
 def _describe(value: Any, depth: int) -> Any:
@@ -164,4 +167,7 @@ def _describe(value: Any, depth: int) -> Any:
 
 
 def _version(tensor: Any) -> int:
-    return 0 if tensor.is_inference() else int(tensor._version)
+    """Return 0 if it is unknown, as in inference mode, or for the parameter of a lazy module."""
+    with suppress(Exception):
+        return int(tensor._version)
+    return 0
