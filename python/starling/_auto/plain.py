@@ -25,6 +25,11 @@ DECLARE = (
     "--loss mean or --loss sum."
 )
 TRAINER_MODULES = {"transformers.trainer", "lightning.pytorch", "pytorch_lightning", "keras"}
+# A script may load its model with transformers, and have a class Trainer of its own.
+IMPORTS_TRAINER = re.compile(
+    r"lightning|keras|sentence_transformers|\btrl\b|import transformers as"
+    r"|transformers[\w.]*(\.| import [\w ,]*| import \([\w\s,]*)\w*Trainer"
+)
 
 
 def watch(torch: Any) -> None:
@@ -62,9 +67,8 @@ def edits(optimizer: Any) -> str:
 def may_attach_later() -> bool:
     """Report whether the calling loop may only precede a trainer, or be a part of one."""
     text = command.text()
-    has_trainer = re.search(r"transformers|\btrl\b|lightning|keras", text) and re.search(
-        r"Trainer\b|CLI\(|\.fit\(", text
-    )
+    is_imported = TRAINER_MODULES & sys.modules.keys() or IMPORTS_TRAINER.search(text)
+    has_trainer = is_imported and re.search(r"Trainer\b|CLI\(|\.fit\(", text)
     in_framework = (
         not any(call.loops for call in source.stack(libraries=False)) and TRAINER_MODULES & sys.modules.keys()
     )
