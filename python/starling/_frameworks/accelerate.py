@@ -17,6 +17,8 @@ from .._hooks.patches import around
 from .._loops import counting
 from .._loops.unedited import Unedited
 from .._refusal import refuse
+from .._session import generators
+from .._unedited import auto as plain
 from ..mesh import Mesh
 
 log = logging.getLogger("starling")
@@ -47,6 +49,7 @@ class Training:
         self._mesh: Mesh | None = None
         self._passes: Unedited | None = None
         self._loader: Any = None  # of those
+        self._is_plain = False  # the loop takes all steps in that mesh, and the peers divide its calls
 
     def prepare_optimizer(self, original: Callable[..., Any], accelerator: Any, *args: Any, **options: Any) -> Any:
         if command.may_attach():
@@ -60,7 +63,7 @@ class Training:
             return
         if self._mesh is None and command.may_attach():
             self._join_without_total()
-        if self._mesh is not None and loss.numel() == 1:
+        if self._mesh is not None and not self._is_plain and loss.numel() == 1:
             self._mesh.log(loss=loss.detach())
 
     def end_training(self, original: Callable[..., None], accelerator: Any, *args: Any, **options: Any) -> None:
@@ -75,7 +78,7 @@ class Training:
 
     def _batches(self, original: Callable[[], Iterator[Any]], loader: Any) -> Iterator[Any]:
         trains = ".backward(" in _calling_loop()
-        if trains and self._passes is None:
+        if trains and self._passes is None and not self._is_plain:
             self._begin(loader)
         passes = self._passes
         if passes is None or not trains or loader is not self._loader:
@@ -92,7 +95,7 @@ class Training:
             if self._mesh is None:
                 self._join_without_total()  # before the loader draws its order
             return
-        mesh = self._mesh or self._join()
+        mesh = self._mesh or self._bind(self._join())
         if mesh.session.clock.reading.clocked:
             if mesh.session.unregistered is not None:
                 mesh.session.unregistered.restore_early()
@@ -106,28 +109,45 @@ class Training:
         return [model for model in models if not trained.isdisjoint(map(id, model.parameters()))]
 
     def _join_without_total(self) -> None:
-        self._join()
+        with generators.in_common():
+            mesh = self._join()
+        self._is_plain = not self._accelerator.state.deepspeed_plugin and plain.loop().adopt(mesh)
+        if self._is_plain:
+            return
+        mesh.session.generators.take_over()
+        self._bind(mesh)
         log.warning(
             "the length of this loop is unknown, so the peers average their models but each takes all steps; to "
-            "finish sooner, add --loss mean or --loss sum to starling run, or read the prepared loader inside "
-            "`for epoch in range(...)`"
+            "finish sooner, read the prepared loader inside `for epoch in range(...)`"
         )
 
     def _join(self) -> Mesh:
         command.claim("accelerate", "Accelerator")
-        from ..pytorch import wrap
+        from .. import pytorch
+        from .._torch import optimizers
 
         models = self._models()
         if not models:
             refuse("the optimizer trains no prepared model: pass the model to Accelerator.prepare too")
         *others, last = self._accelerator._optimizers
         model = models[0] if len(models) == 1 else sys.modules["torch"].nn.ModuleList(models)
-        mesh: Mesh = wrap(last, model).mesh
+        optimizers.check(last, model)
+        mesh = pytorch.join(model, None, None, "", "", optimizer=last)
         mesh.state.add(**{f"optimizer {i + 2}": each for i, each in enumerate(others)})
         self._mesh = mesh
         return mesh
 
+    def _bind(self, mesh: Mesh) -> Mesh:
+        """Make the optimizer report its steps, as starling.wrap does."""
+        from .._torch import optimizers
+
+        optimizers.bind(self._accelerator._optimizers[-1], mesh)
+        return mesh
+
     def _close(self) -> None:
+        if self._is_plain:
+            plain.loop().finish()
+            self._is_plain = False
         if self._passes is not None:
             self._passes.close()
         if self._mesh is not None:

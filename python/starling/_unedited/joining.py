@@ -44,12 +44,22 @@ def join(model: nn.Module, optimizers: list[Any], loop: str) -> Mesh:
     state = {f"optimizer {i + 1}": each for i, each in enumerate(optimizers)}
     # The script has taken a step, so its moving average may hold views of the parameters, which must therefore stay.
     mesh = join_mesh(model, None, None, "copied", "", **state)
+    if why := obstacle_of(mesh):
+        refuse(why)
+    commit(mesh)
+    return mesh
+
+
+def obstacle_of(mesh: Mesh) -> str:
+    """Return why a loop that takes all steps cannot take part in a run, or an empty string."""
     position = int(mesh.session.clock.reading.position)
     if mesh.steps or position > MAX_LAG:
-        refuse(NO_JOINING.format(max(mesh.steps, position)))
-    if is_private(mesh.session.watch):
-        refuse(PRIVATE)
+        return NO_JOINING.format(max(mesh.steps, position))
+    return PRIVATE if is_private(mesh.session.watch) else ""
+
+
+def commit(mesh: Mesh) -> None:
+    """Tell the launcher and the session that the loop takes all steps, in the script's own order."""
     gate.tell_all_steps()
     mesh.session.coverage = None
     mesh.session.keeps_order = True
-    return mesh

@@ -37,6 +37,7 @@ class Loop(Listener):
         self._divider: Divider | None = None  # from the first optimizer on
         self._optimizers: list[weakref.ref[Any]] = []
         self._has_ended = False
+        self._adopted: Mesh | None = None  # see adopt
         self._steps: Steps | None = None  # while it takes part in the run
         self._reasons: dict[str, bool] = {}  # for which calls stay whole, and whether the user knows each
         # These describe the script until it joins.
@@ -93,6 +94,17 @@ class Loop(Listener):
         self._optimizers.append(weakref.ref(optimizer))
         step.replace(optimizer, overhead.of(self._before_step), self._after_step)
 
+    def adopt(self, mesh: Mesh) -> bool:
+        """Begin at the next call in a mesh that a library has opened, as for begin. Report whether that is possible."""
+        reading = mesh.session.clock.reading
+        is_free = not (self._has_ended or self.defers or self._steps)
+        can_share = mesh.ranks == 1 and reading.sharing and reading.sums and not joining.obstacle_of(mesh)
+        if not (is_free and can_share and calls.is_supported()):
+            return False
+        joining.commit(mesh)
+        self._adopted = mesh
+        return True
+
     def begin(self, mesh: Mesh) -> None:
         """Divide the calls from now on. The mesh must have been created inside generators.in_common."""
         assert self._divider is not None
@@ -105,7 +117,16 @@ class Loop(Listener):
         self._called = {}
         self._trained = {}
         self._tell_reasons()
-        atexit.register(self._finish, steps)
+        atexit.register(self.finish)
+
+    def finish(self) -> None:
+        """Count the last step, and end. This must run before the mesh closes."""
+        steps, has_failed = self._steps, getattr(sys, "last_value", None) is not None
+        if steps is not None and not has_failed:
+            mesh = steps.mesh
+            if mesh.active and not mesh.session.forked and not mesh.session.stopped:
+                steps.end()
+        self.end()
 
     def end(self) -> None:
         """Leave the script alone from now on."""
@@ -114,6 +135,7 @@ class Loop(Listener):
         if self._steps is not None:
             self._steps.divided.close()
         self._has_ended = True
+        self._adopted = None
         self._steps = None
         self._called = {}
         self._trained = {}
@@ -122,6 +144,8 @@ class Loop(Listener):
     def follows(self) -> bool:
         if self._steps is not None:
             return self._steps.mesh.active  # or else a trainer has begun the next training
+        if self._adopted is not None:
+            return self._adopted.active
         return not self._has_ended and Mesh.current is None and ranks.count() == 1 and command.may_attach()
 
     def before_call(self, site: Site) -> None:
@@ -130,6 +154,9 @@ class Loop(Listener):
         self._called.setdefault(id(site.module), site.module)
         self._trained.update((id(p), p) for p in site.trained)
         self._rows = max(self._rows, site.rows)
+        if self._adopted is not None:
+            self.begin(self._adopted)
+            return
         if self.defers or not self._has_stepped or not self.optimizers():
             return
         if not command.LOSS and plain.may_attach_later():
@@ -174,10 +201,3 @@ class Loop(Listener):
 
     def _after_step(self, _optimizer: Any, _loss: Any) -> None:
         self._has_stepped |= self._has_differentiated
-
-    def _finish(self, steps: Steps) -> None:
-        """Count the last step. This runs before the mesh closes."""
-        mesh, error = steps.mesh, getattr(sys, "last_value", None)
-        if error is None and mesh.active and not mesh.session.forked and not mesh.session.stopped:
-            steps.end()
-        self.end()
