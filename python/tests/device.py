@@ -220,7 +220,7 @@ def _run(op, *arguments, **options):
     arguments, options = _map(lower, arguments), {key: _map(lower, value) for key, value in options.items()}
     if name in READS or name == "index" and any(i is not None and i.dtype == torch.bool for i in arguments[1]):
         stream.wait()
-    if name.startswith("bitwise_"):  # a number arrives as such, although the overload is that for a tensor
+    if name.startswith(("bitwise_", "remainder")):  # a number arrives as such, although the overload takes a tensor
         return _map(lift, op.overloadpacket(*arguments, **options))
     if torch.Tag.nondeterministic_seeded not in op.tags:
         return _map(lift, op(*arguments, **options))

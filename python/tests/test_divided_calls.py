@@ -67,7 +67,7 @@ def assert_same(result, expected, tolerance=1e-5):
     "name",
     [
         *("classes", "accumulation", "changing_rows", "checkpoints", "negatives", "chain", "teacher", "gan", "lbfgs"),
-        *("language", "logits_now_and_then", "frozen_critic"),
+        *("language", "logits_now_and_then", "frozen_critic", "lazy"),
     ],
 )
 def test_a_backup_takes_the_steps_of_one_machine(divide, caplog, name):
@@ -160,7 +160,7 @@ def test_a_piece_survives_its_encoding_and_damaged_bytes_raise_nothing():
     data = outputs.encode(outputs.Piece(rows, [1.0], parts))
     piece = outputs.decode(data)
     assert [part._replace(value=None) for part in piece.parts] == [part._replace(value=None) for part in parts]
-    assert all(torch.equal(part.value, value) for part, value in zip(piece.parts[:3], values))
+    assert all(torch.equal(part.value, value.cpu()) for part, value in zip(piece.parts[:3], values))
     print("seed", seed := 7)
     generator, refused = random.Random(seed), 0
     for _ in range(2000):
@@ -168,3 +168,20 @@ def test_a_piece_survives_its_encoding_and_damaged_bytes_raise_nothing():
         damaged[generator.randrange(len(damaged))] = generator.choice(b'019-[],"e.\xff')
         refused += outputs.decode(damaged) is None
     assert refused > 500
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("from transformers import AutoModel\nclass Trainer:", False),
+        ("from transformers import AutoModel\nencoder.fit(labels)", False),
+        ("from transformers import AutoModel, Trainer", True),
+        ("from transformers import (\n    AutoModel,\n    Seq2SeqTrainer,\n)", True),
+        ("import transformers\ntransformers.Trainer()", True),
+        ("import keras\nmodel.fit(x)", True),
+    ],
+)
+def test_a_loop_waits_only_for_the_trainer_of_a_library(monkeypatch, text, expected):
+    monkeypatch.setattr(command, "text", lambda: text)
+    monkeypatch.setattr(plain, "TRAINER_MODULES", set())
+    assert plain.may_attach_later() == expected

@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 
+from .._session.generators import seed_device
 from . import trees
 
 _TORCH: Any = torch  # the stubs of old versions lack some functions of autocast
@@ -114,8 +115,8 @@ class Site:
             if label is not None:
                 seed = zlib.crc32(f"{torch.initial_seed()} {label}".encode())
                 torch.default_generator.manual_seed(seed)
-                if backend := self._backend():
-                    backend.set_rng_state(torch.Generator(self.device).manual_seed(seed).get_state(), self.device)
+                if self._backend():
+                    seed_device(self.device, seed)
             yield
         finally:
             self.set_random_numbers(states)

@@ -72,7 +72,7 @@ def ending(run: Run, records: Records) -> None:
 
 
 def sharing(_run: Run, records: Records) -> None:
-    """A loop under --loss ends with the CPU's weights, and the device codes gradients as the CPU does."""
+    """An unedited loop ends with the CPU's weights, and the device codes gradients as the CPU does."""
     for peer in PEERS:
         start, want, got = (records(peer, name) for name in ("start", "reference", "trained"))
         error = _norm([_norm(got[name] - want[name]) for name in want])
@@ -81,8 +81,8 @@ def sharing(_run: Run, records: Records) -> None:
         for bits, share in records(peer, "codes").items():
             if not share <= ROUNDING["float32"]:
                 raise Failed(f"a gradient in {bits} bits differs from the CPU's by {share:.0%}")
-    if not all(records(peer, "rows")["share"] < 1 for peer in PEERS):
-        raise Failed("a peer has trained all rows")
+    if not any(records(peer, "rows")["divided"] for peer in PEERS):
+        raise Failed("each peer has trained all rows")
 
 
 def settled(records: Records, record: str) -> bool:

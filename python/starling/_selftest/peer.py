@@ -232,10 +232,10 @@ def main(name: str, place: str, life: str, *modules: str) -> None:
         (first_life if life == "first" else second_life)(Peer(name, life, run, device))
     for run in TIMED if life == "second" else ():
         overhead(Peer(name, life, run, device))
-    if life == "second":  # last, because it patches PyTorch for the rest of the process
-        peer = Peer(name, life, SHARED, device)
+    for run in SHARED if life == "second" else ():  # last, because --loss patches PyTorch for the rest of the process
+        peer = Peer(name, life, run, device)
         peer.doing("sharing")
-        sharing.train(peer.folder, device)
+        sharing.train(run, peer.folder, device)
 
 
 if __name__ == "__main__":

@@ -34,7 +34,7 @@ class Trial:
         key = self._folder / "run.key"  # keeps other users of this machine out
         key.touch(0o600)
         key.write_text(secrets.token_hex(32))
-        for i, run in enumerate([*CHECKED, *TIMED, SHARED]):
+        for i, run in enumerate([*CHECKED, *TIMED, *SHARED]):
             for peer in PEERS:
                 self._configure(run, peer, self._folder / f"{i}{peer}")
         try:
@@ -42,12 +42,13 @@ class Trial:
                 self._say("training, mixing and ending")
                 self._live(processes, "first", CHECKED, "moved")
                 self._say("resuming, ending, timing and sharing batches")
-                self._live(processes, "second", [*CHECKED, *TIMED, SHARED], "ended")
+                self._live(processes, "second", [*CHECKED, *TIMED, *SHARED], "ended")
         except Failed as failure:
             self._blame(failure)
         checks = [self._judge(check, run) for run in CHECKED for check in CHECKS.values()]
         overhead = [times for run in TIMED if (times := self._overhead(run))]
-        shared = self._judge(sharing, SHARED)
+        divisions = [self._judge(sharing, run) for run in SHARED]
+        shared = next((each for each in divisions if each["result"] != "ok"), divisions[0])
         ok = not self._error and all(check["result"] == "ok" for check in (*checks, shared))
         return {"ok": ok, "error": self._error, "checks": checks, "sharing": shared, "overhead": overhead}
 
@@ -61,7 +62,7 @@ class Trial:
             train["local_steps"] = BLOCK
             if run.recipe == "trickle":  # or a peer that happens to be slower would keep little of its few steps
                 train["weights"] = "constant"
-        if run == SHARED:
+        if run in SHARED:
             train.update(batches="shared", min_bits=32)
         settings = {
             "version": 1,

@@ -60,6 +60,13 @@ def seed_host(label: str) -> int:
     return seeds[2]
 
 
+def seed_device(device: Any, seed: int) -> None:
+    """Seed PyTorch's generator on one device other than the CPU."""
+    backend = getattr(sys.modules["torch"], device.type)
+    with backend.device(device) if hasattr(backend, "device") else nullcontext():
+        backend.manual_seed(seed)
+
+
 class Generators:
     """The global generators of Python, NumPy and PyTorch, and those of the model's devices."""
 
@@ -107,12 +114,7 @@ class Generators:
             self._seed, devices = seeds[2], self._device_states()
             self._torch.manual_seed(self._seed)
             for device, state in devices:  # ranks may have seeded their devices differently
-                self._seed_device(device, zlib.crc32(state.numpy().tobytes(), self._seed))
-
-    def _seed_device(self, device: Any, seed: int) -> None:
-        backend = getattr(self._torch, device.type)
-        with backend.device(device) if hasattr(backend, "device") else nullcontext():
-            backend.manual_seed(seed)
+                seed_device(device, zlib.crc32(state.numpy().tobytes(), self._seed))
 
     def seed(self, label: str) -> None:
         """Give all generators states that depend only on a label, and so may be those of other peers."""
@@ -121,7 +123,7 @@ class Generators:
         self.separate()
         self._seed = seed_host(label)
         for device, _ in self._common_devices:
-            self._seed_device(device, self._seed)
+            seed_device(device, self._seed)
 
     def checksum(self) -> int:
         """Return a number that changes when PyTorch draws a random number, on the host or on a device."""
