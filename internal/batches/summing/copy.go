@@ -47,6 +47,15 @@ func (m *Machine) awaitsPiece() bool {
 	return p.Bytes > 0 && !m.passed(p.arrivedAt.Add(maxIdle))
 }
 
+// prefersCopy reports whether a trainer that has just begun should skip the sums of a source's log. One that divides
+// calls would need a forward pass over the whole batch for each, and might never catch up. Only a loop with a total
+// can skip.
+func (m *Machine) prefersCopy(source *link) bool {
+	s := m.self
+	hasJustBegun := s.Last == nil && m.copy.unused == 0
+	return s.Offer.Calls && s.Offer.Total > 0 && hasJustBegun && source.Head.Step > s.Head.Step+minRecords
+}
+
 // requestCopy reports whether another peer has a better state, and asks for it.
 func (m *Machine) requestCopy() bool {
 	if m.awaitsPiece() {

@@ -34,7 +34,11 @@ func (n *network) restart(p *testPeer) {
 	p.head = Head{}
 	clear(p.counts)
 	n.step(p, Detach{})
-	n.begin(p, n.random.Uint64()|1)
+	origin := n.random.Uint64() | 1
+	if p.isSeeded {
+		origin = 1
+	}
+	n.begin(p, origin)
 }
 
 // copyingNetwork returns peers of which the receiver restarts after its fifth step.

@@ -196,7 +196,8 @@ func (m *Machine) extendLog() bool {
 	}
 	if source := m.source(); source != nil {
 		m.resign()
-		return m.catchUp(source)
+		awaitsCopy := m.prefersCopy(source) && m.requestCopy()
+		return !awaitsCopy && m.catchUp(source)
 	}
 	if m.requestCopy() {
 		m.resign()

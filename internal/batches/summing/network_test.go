@@ -81,6 +81,7 @@ type testPeer struct {
 	hasFailed  bool              // its trainer, while it gives its state
 	pieces     []byte            // of a state, before Load
 	restartsAt uint64            // after that step, once; 0: never
+	isSeeded   bool              // it then begins with the same state as at first
 
 	auditing
 

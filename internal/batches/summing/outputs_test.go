@@ -125,3 +125,19 @@ func TestOutputsWithAGapOrBeyondTheLimitAreDropped(t *testing.T) {
 		t.Errorf("it keeps %d outputs, which count as %d bytes", len(o.complete), o.bytes)
 	}
 }
+
+func TestARestartedTrainerTakesAStateInPlaceOfManySumsIfItCanSkip(t *testing.T) {
+	for total, loads := range map[uint64]int{0: 0, testSteps: 1} {
+		n := dividingCalls(t, 2)
+		for _, p := range n.peers {
+			p.offer.Total = total
+		}
+		p := n.peers[1]
+		p.restartsAt = testSteps / 2
+		p.isSeeded = true
+		n.run()
+		if p.actions[Load] != loads {
+			t.Errorf("with a total of %d, it has had %v", total, p.actions)
+		}
+	}
+}
