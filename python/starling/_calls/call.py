@@ -131,6 +131,8 @@ class Call:
             if value.requires_grad and not rule.has_gradient:
                 raise Unfit
             counts = graphs.denominators(value) if rule.joint.kind is Kind.MEAN else None
+            if counts is None and rule.labels is not None:
+                counts = rule.labels.denominators(inputs)
             parts.append(Part(rows, tuple(value.shape), value, counts or []))
         return Pass([inputs[i] for i in site.sources], leaves, parts)
 

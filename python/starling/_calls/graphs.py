@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
 MEAN = 1  # the value of reduction in PyTorch's losses
 MAX_DEPTH = 16
@@ -13,6 +13,17 @@ LINEAR = ("ToCopy", "Clone", "Alias", "View", "Squeeze", "Neg", "Add", "Sub", "R
 
 class _Unknown(Exception):
     """The loss is no linear function of sums and means."""
+
+
+class Labels(NamedTuple):
+    """An argument whose entries count in a mean, except for those with one value."""
+
+    place: int  # among the leaves of the arguments
+    ignored: int
+
+    def denominators(self, inputs: list[Any]) -> list[float]:
+        """Replace the function of that name for a loss whose graph is compiled, and so shows no operations."""
+        return [float((inputs[self.place] != self.ignored).sum())]
 
 
 def nodes_of(outputs: Iterable[Any], inputs: Iterable[Any] = ()) -> set[Any]:
@@ -36,6 +47,19 @@ def denominators(loss: Any) -> list[float] | None:
         return _of_node(loss.grad_fn, MAX_DEPTH)
     except (_Unknown, AttributeError):
         return None
+
+
+def labels_of(loss: Any, inputs: list[Any]) -> Labels | None:
+    """Return the input whose very memory a plain mean over classes has read as its labels, if there is one."""
+    node = loss.grad_fn
+    if not type(node).__name__.startswith("NllLoss") or node._saved_reduction != MEAN or node._saved_weight is not None:
+        return None
+    target, ignored = node._saved_target, node._saved_ignore_index
+    for place, leaf in enumerate(inputs):
+        is_like = getattr(leaf, "dtype", None) is target.dtype and leaf.numel() == target.numel()
+        if is_like and leaf.is_contiguous() and target.is_contiguous() and leaf.data_ptr() == target.data_ptr():
+            return Labels(place, ignored - (1 << 64) if ignored >= 1 << 63 else ignored)  # PyTorch returns it unsigned
+    return None
 
 
 def _of_node(node: Any, depth: int) -> list[float]:

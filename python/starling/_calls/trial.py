@@ -41,6 +41,7 @@ class Rule(NamedTuple):
     dtype: Any
     device: Any
     has_gradient: bool
+    labels: graphs.Labels | None  # of a mean
 
 
 class Finding(NamedTuple):
@@ -132,7 +133,8 @@ def _compare(site: Site, of_all: list[Any] | None) -> Finding:
     cuts, pieces = (range((count - 1) // 2 or 1), range((count - 1) // 2 or 1, count)), []
     for rows in cuts:
         pieces.append(list[Any]())
-        if trees.flatten(run_steadily(site, same_inputs.cut(rows, detaches=False)), pieces[-1]) != containers:
+        last_inputs = same_inputs.cut(rows, detaches=False)
+        if trees.flatten(run_steadily(site, last_inputs), pieces[-1]) != containers:
             raise Unfit
     tolerance = tolerance_of([*tensors, *site.parameters[:1]], site.is_autocast)
     rules, joined, numbers = [], [], {}
@@ -145,7 +147,8 @@ def _compare(site: Site, of_all: list[Any] | None) -> Finding:
                     raise
                 numbers[place] = leaf.new_empty(leaf.shape)
                 continue
-            rules.append(Rule(place, joint, leaf.dtype, leaf.device, leaf.requires_grad))
+            labels = graphs.labels_of(pieces[-1][place], last_inputs) if joint.kind is Kind.MEAN else None
+            rules.append(Rule(place, joint, leaf.dtype, leaf.device, leaf.requires_grad, labels))
             joined.append(value)
             if of_all is not None and joint.kind is Kind.ROWS:
                 _check_start(of_all[place], leaf, joint.dim, tolerance)

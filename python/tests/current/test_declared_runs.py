@@ -47,7 +47,8 @@ def test_two_peers_take_the_steps_of_one_machine(tmp_path, words):
     assert json.loads((tmp_path / "result.json").read_text()) == first
 
 
-@pytest.mark.parametrize("words", ["", pytest.param("accelerate", marks=pytest.mark.long)])  # that reads ahead
+@pytest.mark.long
+@pytest.mark.parametrize("words", ["", "accelerate"])  # that reads ahead
 def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_result(tmp_path, words):
     output = launch(tmp_path, f"loop.py unpaced {words}", "--peers=2 --loss=mean")
     expected = alone(tmp_path, f"loop.py unpaced {words}")
@@ -103,6 +104,7 @@ def test_a_loop_that_has_trained_no_divided_batch_fails(tmp_path):
     assert "trains only full batches" in launch(tmp_path, "loop.py leaves-at-short", flags(""), code=6)
 
 
+@pytest.mark.long
 def test_the_run_survives_its_first_peer_which_cannot_return(tmp_path):
     output = launch(tmp_path, "loop.py dies", flags("", "--set=worker.restarts=1"))
     result = json.loads((tmp_path / "result.json").read_text())

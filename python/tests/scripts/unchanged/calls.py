@@ -197,6 +197,8 @@ def language(use=lambda step, logits: 0):
         return {"logits": logits, "loss": functional.cross_entropy(logits.flatten(0, 1), labels.flatten())}
 
     model = Module(forward, nn.Sequential(network(WIDTH, 4), nn.Linear(4, VOCABULARY)))
+    if "compiles" in WORDS:
+        model = torch.compile(model, backend="aot_eager")
 
     def loss_of(step):
         labels = torch.randint(VOCABULARY, (ROWS, 6))
@@ -392,7 +394,11 @@ def other_labels():
 
 result = {"losses": []}
 pace.rows = 0
-with nn.modules.module.register_module_forward_pre_hook(pace) if NAME != "compiled" else contextlib.nullcontext():
+with (
+    nn.modules.module.register_module_forward_pre_hook(pace)
+    if NAME != "compiled" and "compiles" not in WORDS
+    else contextlib.nullcontext()
+):
     trained = globals()[NAME]()
 result["rows"] = pace.rows
 result["weights"] = torch.cat([p.detach().flatten() for p in trained.parameters()]).tolist()
