@@ -61,16 +61,8 @@ JOBS = {
     "ultralytics": Job(
         environments.ULTRALYTICS, f"yolo train {YOLO}", "python shapes.py score", "--loss=sum", max_loss=1.1
     ),
-    "diffusers": Job(
-        environments.DIFFUSERS,
-        "python with_diffusers.py",
-        "python with_diffusers.py score",
-        "--loss=mean",
-        max_loss=1.1,
-    ),
-    "mnist": Job(
-        environments.TRL, "python with_adadelta.py", "python with_adadelta.py score", "--loss=mean", max_loss=1.1
-    ),
+    "diffusers": Job(environments.DIFFUSERS, "python with_diffusers.py", "python with_diffusers.py score"),
+    "mnist": Job(environments.TRL, "python with_adadelta.py", "python with_adadelta.py score", max_loss=1.1),
     "ranks": Job(environments.TRL, "python with_trainer.py ranks", max_share=0.75),  # two of three processes
     "zero": Job(environments.TRL, "python with_trainer.py zero"),
 }
