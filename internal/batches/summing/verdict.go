@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/bits"
-	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
@@ -15,13 +14,13 @@ import (
 
 // verdict is one peer's experience with sharing. The obstacle of any peer stops all.
 type verdict struct {
-	slow    uint16              // a bit for each of the last steps that it has led, set if it saved too little time
-	judged  int                 // steps, in this try
-	farOff  int                 // the last of those, as far as each was slower than farSlowness
-	rounds  []protocol.Duration // see meanRound
-	absence int                 // see countAbsence
-	drifts  int                 // that have followed each other within maxRecords steps
-	drifted uint64              // the step of the last one
+	slow    uint16 // a bit for each of the last steps that it has led, set if it saved too little time
+	judged  int    // steps, in this try
+	farOff  int    // the last of those, as far as each was slower than farSlowness
+	balance balance
+	absence int    // see countAbsence
+	drifts  int    // that have followed each other within maxRecords steps
+	drifted uint64 // the step of the last one
 
 	why      string        // the obstacle
 	until    protocol.Time // of the next try
@@ -142,10 +141,10 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
 	isSlower, isFarOff := took > maxSlowness, took > farSlowness
 	if offer.Calls { // its short steps may lose less than its long ones save
-		tookLately := min(took, float64(m.meanRound(whole))/float64(whole))
-		pays = pays || 1-tookLately >= callsSaving*(1-1/m.combinedSpeed())
-		isSlower = tookLately > maxSlowness
-		isFarOff = isFarOff && whole.Times(took) > whole+minDelay
+		v.balance.add(m.now.Sub(m.round.opened), m.loneStep())
+		pays = pays || 1-v.balance.slowness() >= callsSaving*(1-1/m.combinedSpeed())
+		isSlower = v.balance.isSlowerThan(maxSlowness)
+		isFarOff = v.balance.isSlowerThan(farSlowness)
 	}
 	// Pays expects nothing of the gain if one peer trains most rows. Equal peers do that only if calls are costly.
 	areEqual := m.combinedSpeed() > equalSpeed*float64(len(p.Members))
@@ -160,12 +159,13 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	}
 }
 
-// meanRound adds the current round to the last ones, and returns their mean time. A round with an evaluation counts
-// only as one that is late.
-func (m *Machine) meanRound(whole protocol.Duration) protocol.Duration {
-	longest := slices.Max(append([]protocol.Duration{whole}, m.trainer.timing.lone...))
-	m.verdict.rounds = push(m.verdict.rounds, min(m.now.Sub(m.round.opened), lateFactor*longest), judgedSteps)
-	return mean(m.verdict.rounds)
+// loneStep returns the time that the fastest peer would have needed for the current step of a loop that divides calls.
+func (m *Machine) loneStep() protocol.Duration {
+	usual, lone := m.self.wholeStep(), m.trainer.timing.lone
+	if usual == 0 || len(lone) == 0 || m.self.Results == nil { // this peer has no time of this step
+		return max(m.fastestStep(), m.longestWork())
+	}
+	return m.fastestStep().Times(float64(usual-mean(lone)+lone[len(lone)-1]) / float64(usual))
 }
 
 func (v *verdict) count(isSlow, isFarOff bool) {
@@ -219,14 +219,9 @@ func (m *Machine) giveUp(why string) {
 // usualTime returns the time that the round would have taken with batches of the usual length. Long ones are no reason
 // to give up the result of one machine.
 func (m *Machine) usualTime(p *Plan) protocol.Duration {
-	var longest, usual protocol.Duration
+	var usual protocol.Duration
 	var fastest *link // with a portion
 	for _, l := range m.group {
-		var work protocol.Duration
-		for _, r := range m.resultsOf(l) {
-			work += r.Work
-		}
-		longest = max(longest, work)
 		hasWorked := l.Phase != Absent && l.wholeStep() > 0 && p.partsOf(l.id) > 0 // an absent trainer may have no offer
 		if hasWorked && (fastest == nil || l.wholeStep() < fastest.wholeStep()) {
 			fastest = l
@@ -236,7 +231,19 @@ func (m *Machine) usualTime(p *Plan) protocol.Duration {
 		t, b := fastest.trainer(), stepcost.Batch{Parts: fastest.Offer.Parts()}
 		usual = t.Work.Times(t.Share(b, t.RangeLoad(b, 0, p.partsOf(fastest.id))))
 	}
-	return m.now.Sub(m.round.opened) - max(longest-usual, 0)
+	return m.now.Sub(m.round.opened) - max(m.longestWork()-usual, 0)
+}
+
+// longestWork returns the most that one peer has worked in this round.
+func (m *Machine) longestWork() (longest protocol.Duration) {
+	for _, l := range m.group {
+		var work protocol.Duration
+		for _, r := range m.resultsOf(l) {
+			work += r.Work
+		}
+		longest = max(longest, work)
+	}
+	return longest
 }
 
 // pause makes the peers take whole batches for a while.

@@ -17,7 +17,7 @@ from torch.nn import functional
 from torch.utils.checkpoint import checkpoint
 
 NAME, *WORDS = sys.argv[1:]
-STEPS = 60 if "long" in WORDS else 16
+STEPS = 400 if "longest" in WORDS else 60 if "long" in WORDS else 16
 PEER = os.getcwd().partition("peer-")[2][:1]
 ROWS, WIDTH, CLASSES = 12, 8, 5
 VOCABULARY = 3000
