@@ -33,8 +33,8 @@ def test_two_peers_divide_the_rows_and_have_the_lone_losses(tmp_path, words, opt
 
 @pytest.mark.long
 def test_a_loop_with_accelerate_needs_no_known_length(tmp_path):
-    output = launch(tmp_path, "calls.py accelerate long paced", f"--peers=2 {SHARED}")
-    expected = alone(tmp_path, "calls.py accelerate long")
+    output = launch(tmp_path, "endless.py", f"--peers=2 {SHARED}")
+    expected = alone(tmp_path, "endless.py")
     assert "method     exact" in output and "warning" not in output, output
     for peer in results(tmp_path):
         assert_lone(peer, expected)
@@ -43,7 +43,7 @@ def test_a_loop_with_accelerate_needs_no_known_length(tmp_path):
 
 @pytest.mark.long
 def test_such_a_loop_averages_in_a_run_that_shares_no_batches(tmp_path):
-    output = launch(tmp_path, "calls.py accelerate long", "--peers=2 --set=train.batches=whole")
+    output = launch(tmp_path, "endless.py", "--peers=2 --set=train.batches=whole")
     first, second = results(tmp_path)
     assert "the length of this loop is unknown" in output, output
     assert first["weights"] == second["weights"] and first["losses"][0] != second["losses"][0]

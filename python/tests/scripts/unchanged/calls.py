@@ -97,23 +97,6 @@ def lazy():
     return classify(network(WIDTH, CLASSES, nn.LazyLinear(16)))
 
 
-def accelerate():
-    from accelerate import Accelerator
-
-    accelerator, model = Accelerator(cpu=True), network()
-    loader = torch.utils.data.DataLoader(torch.utils.data.TensorDataset(*batch(5 * ROWS)), ROWS, shuffle=True)
-    model, optimizer, loader = accelerator.prepare(model, torch.optim.SGD(model.parameters(), 0.1), loader)
-    while len(result["losses"]) < STEPS:
-        for x, y in loader:
-            loss = functional.cross_entropy(model(x + torch.randn_like(x)), y)
-            accelerator.backward(loss)
-            optimizer.step()
-            optimizer.zero_grad()
-            result["losses"].append(loss.item())
-    accelerator.end_training()
-    return model
-
-
 def dropout():
     return classify(network(WIDTH, CLASSES, nn.Dropout(0.3)))
 
