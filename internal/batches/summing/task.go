@@ -188,6 +188,7 @@ func (m *Machine) handleSubmit(e Submit) {
 		d.isWhole = true
 	}
 	t.timing.addLone(e.Lone)
+	t.timing.notePasses(e.Passes)
 	t.timing.endTask(m.now, timedTask{Load: d.load, work: r.Work, sending: d.span()}, d.isWhole, s.Offer)
 	s.Speed = t.timing.speed(s.Offer)
 	s.Results = new(append(slices.Clone(items(s.Results)), r))

@@ -21,6 +21,8 @@ type timing struct {
 	lone      []protocol.Duration // see Submit
 	callShare float64             // see stepcost.Trainer; 0: not measured
 
+	passes int // the most that a step has had; see Submit
+
 	usual   float64 // see stepcost.Batch
 	batches int     // in that mean
 	varies  bool    // they have differed in size
@@ -85,6 +87,18 @@ func (t *timing) addLone(work protocol.Duration) {
 	if work > 0 {
 		t.lone = push(t.lone, min(work, maxTime), judgedSteps)
 	}
+}
+
+// notePasses lengthens the earlier tasks if the loop accumulates more batches than ever, as it may during a warm-up.
+func (t *timing) notePasses(passes int) {
+	if t.passes > 0 && passes > t.passes {
+		for _, tasks := range [][]timedTask{t.tasks, t.whole, t.next} {
+			for i, task := range tasks {
+				tasks[i].work = boundedTime(float64(task.work) * float64(passes) / float64(t.passes))
+			}
+		}
+	}
+	t.passes = max(t.passes, passes)
 }
 
 // meanWork is medianWork for a loop that divides calls. Its steps may differ widely, as those of a GAN's two models do.

@@ -55,3 +55,16 @@ func TestAWarmUpIsNoPartOfAWholeStep(t *testing.T) {
 		t.Errorf("half a batch takes 1 s, and a whole one %v", got)
 	}
 }
+
+func TestAWholeStepGrowsWithTheBatchesThatTheLoopAccumulates(t *testing.T) {
+	var times timing
+	offer := Offer{MicroBatches: 1, Rows: 16, Splits: true}
+	for _, step := range []struct{ rows, passes int }{{16, 1}, {16, 1}, {8, 2}, {8, 2}, {8, 2}} {
+		work := protocol.Duration(step.rows*step.passes) * partTime
+		times.notePasses(step.passes)
+		times.endTask(0, timedTask{Load: stepcost.Load{Calls: 1, Parts: step.rows}, work: work}, step.rows == 16, offer)
+	}
+	if got := times.speed(offer).Whole; got != 32*partTime {
+		t.Errorf("a whole step of two batches takes %v", got)
+	}
+}

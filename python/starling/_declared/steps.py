@@ -184,6 +184,7 @@ class Steps:
         losses, self._losses = self._losses, []
         loss = sum(losses) / len(losses) if losses else None
         if isinstance(step, SharedStep):
+            step.passes = len(shares)
             step.deviate(fmean(shares), self._is_timed)
             if 0 in self._piece.parts:
                 step.tally = self._course.figures

@@ -115,6 +115,7 @@ class SharedStep(Step):
         self.tallies: list[float] = []  # their sums, if there is a sum
         self.fingerprint: list[float] = []  # of the batch, for a comparison with the other peers
         self.is_timed = True  # the time of its task shows this peer's speed
+        self.passes = 0  # the batches that a loop with --loss has accumulated
         self.division = 0  # a hash of the calls that the gradient has divided
         self.completion: Callable[[], None] | None = None  # replaces finish in a loop that divides calls
         self.gradient: Any = None  # a sample of the batch's, in a verification
@@ -366,6 +367,8 @@ class SharedStep(Step):
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
         fields: dict[str, Any] = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
+        if self.passes:
+            fields["passes"] = self.passes
         if self.division:
             fields.update(division=self.division, lone=round(self._lone * slowdown.factor()) if is_timed else 0)
         if self.fingerprint and self._auditor:
