@@ -222,7 +222,12 @@ def run(loop, pace=lambda: None, epochs=3, rows=35):
     job = Job(rows=rows, epochs=epochs, shuffle=True, clip=2)
     job.optimizer.param_groups[0]["momentum"] = 0.5
     job.logged = []
-    job.register_forward_hook(lambda *_: pace())
+
+    def pace_call(_, inputs, __):
+        for _ in inputs[0] if loop in ROWS else range(1):  # or else dividing its rows would save no time
+            pace()
+
+    job.register_forward_hook(pace_call)
     loop(job)
     return parameters_to_vector(job.parameters()).tolist() + job.logged, len(job.seen)
 
