@@ -226,8 +226,8 @@ var python = []Entry{
 	},
 	{
 		"the length of this loop is unknown",
-		"A loop with accelerate has no enclosing range, so Starling cannot tell how many steps it has.",
-		"Add --loss to starling run, or loop over a range of epochs.",
+		"A loop with accelerate has no enclosing range, and the peers cannot divide its calls.",
+		"Loop over a range of epochs. In a process group, --loss helps too.",
 	},
 	{
 		"load_best_model_at_end has replaced",
