@@ -14,6 +14,13 @@ def assert_lone(peer, expected):
     assert peer["losses"] == pytest.approx(expected["losses"], abs=1e-5)
 
 
+def assert_divided(folder, output, expected):
+    assert "method     exact" in output and "warning" not in output, output
+    for peer in results(folder):
+        assert_lone(peer, expected)
+    assert sum(peer["rows"] for peer in results(folder)) <= 1.3 * expected["rows"]
+
+
 @pytest.mark.parametrize(
     "words",
     [
@@ -25,20 +32,14 @@ def assert_lone(peer, expected):
 def test_two_peers_divide_the_rows_and_have_the_lone_losses(tmp_path, words, option):
     output = launch(tmp_path, f"calls.py {words} long paced", f"--peers=2 {SHARED} {option}")
     expected = alone(tmp_path, f"calls.py {words} long")
-    assert "method     exact" in output and "warning" not in output, output
-    for peer in results(tmp_path):
-        assert_lone(peer, expected)
-    assert sum(peer["rows"] for peer in results(tmp_path)) <= 1.3 * expected["rows"]
+    assert_divided(tmp_path, output, expected)
 
 
 @pytest.mark.long
 def test_a_loop_with_accelerate_needs_no_known_length(tmp_path):
     output = launch(tmp_path, "endless.py", f"--peers=2 {SHARED}")
     expected = alone(tmp_path, "endless.py")
-    assert "method     exact" in output and "warning" not in output, output
-    for peer in results(tmp_path):
-        assert_lone(peer, expected)
-    assert sum(peer["rows"] for peer in results(tmp_path)) <= 1.3 * expected["rows"]
+    assert_divided(tmp_path, output, expected)
 
 
 @pytest.mark.long
