@@ -44,12 +44,12 @@ def _divide_calls(model: nn.Module) -> bool:
     optimizer = _optimizer(model)
     with generators.in_common():
         mesh = join(model, None, None, "copied", "", optimizer=optimizer)
-    is_adopted = loop.adopt(mesh)
+    loop.adopt(mesh)
     loop.add(optimizer)
     with mesh, nn.modules.module.register_module_forward_pre_hook(lambda _, inputs: rows.add(len(inputs[0]))):
         _train(model, optimizer)
         loop.finish()
-    return any(trial.ROWS < count < BATCH for count in rows) or not (is_adopted or calls.is_supported())
+    return any(trial.ROWS < count < BATCH for count in rows) or not calls.is_supported()
 
 
 def _divide_loader(model: nn.Module) -> bool:
