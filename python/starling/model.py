@@ -103,6 +103,10 @@ class Model(ABC):
         """Load such a file. Return the previous hashes of what has changed, which the other ranks pass as only."""
         return {}
 
+    def figures(self) -> dict[str, float]:
+        """Return figures that go to the agent with each step, like those of Mesh.log."""
+        return {}
+
     def before_turn(self, steps: int) -> None:
         """Note that the agent is about to get the turn."""
 

@@ -22,6 +22,8 @@ from ._agent.stream import Stream
 from ._data import loaders
 from ._devices import streams
 from ._devices.transfers import Transfers, is_queued
+from ._layers import residency
+from ._layers.absent import Absent
 from ._torch import (
     advice,
     averages,
@@ -188,6 +190,7 @@ class Module(Model):
         wrapped_names: bool = False,
     ) -> None:
         ranks.check(module)
+        residency.prepare(module)
         self.tensors = []
         self._module = module
         unwrap = names.as_released if wrapped_names else names.unwrapped
@@ -217,6 +220,7 @@ class Module(Model):
         listed = {t.name for t in found}
         others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
         check_policies(policies, found + [Tensor(name, (), "", "") for name in others if name not in listed])
+        self._meter = residency.join(module, [self._frozen[name] for name in (*self._versions, *self._ignored)])
         if not self._versions:
             self.base = {}
         tensors = [self._tensor(i) for i in range(len(self.tensors))]
@@ -235,7 +239,7 @@ class Module(Model):
         """Return the policy that the agent is told, and note whether joining peers take the tensor."""
         t = getattr(owner, key)
         given = rules.given(name, t)
-        if name in self._offloaded:
+        if name in self._offloaded or isinstance(t, Absent):
             return self._offloaded_policy(name, t, given)
         policy = given or rules.inferred(name, owner, t)
         if not given and (not isinstance(t, nn.Parameter) or is_keras_state(name)):
@@ -253,7 +257,8 @@ class Module(Model):
                 f'"{name}" is trained, but device_map has offloaded it, and accelerate discards its updates: freeze '
                 "that layer, or keep it on a device",
             )
-        self._loaders[id(t)] = self._offloaded[name]
+        if name in self._offloaded:
+            self._loaders[id(t)] = self._offloaded[name]
         return IGNORE if given == IGNORE or ".original_module." in name else BASE
 
     def _watch_buffers(self, rules: Rules, undeclared: set[str]) -> None:
@@ -323,6 +328,9 @@ class Module(Model):
 
     def load_buffers(self, file: bytes, donor: str, only: Mapping[str, str] | None = None) -> dict[str, str]:
         return self._buffers.load(file, donor, only)
+
+    def figures(self) -> dict[str, float]:
+        return self._meter.figures() if self._meter else {}
 
     def before_turn(self, steps: int) -> None:
         for guard in self._guards:

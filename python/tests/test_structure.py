@@ -27,6 +27,7 @@ ORDER = [
     "_session",
     "mesh",
     "_refusal",
+    "_layers",
     "sampler",
     "_data",
     "_distributed",

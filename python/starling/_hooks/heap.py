@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import traceback
 from collections.abc import Callable
 from typing import Any
 
@@ -45,6 +46,12 @@ def training_objects(*classes: type) -> list[Any]:
         probe = _Probe()
         return _select(gc.get_objects(), probe, lambda cls: issubclass(cls, classes))
     return []
+
+
+def release(error: BaseException) -> None:
+    """Free the tensors of the calls that an error has ended. Its traceback keeps its text."""
+    traceback.clear_frames(error.__traceback__)
+    gc.collect()
 
 
 def _select(objects: list[Any], probe: _Probe, wanted: Callable[[type], bool]) -> list[Any]:

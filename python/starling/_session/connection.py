@@ -134,6 +134,8 @@ class Connection:
             self._model.give()
         if link is self.link:
             self._model.before_turn(steps)
+            for name, value in self._model.figures().items():
+                self.session.late.add_figure(name, value)
         self.session.late.add_loss(loss)
         fields.update(self.session.late.take_loss())
         self.send_figures(link)

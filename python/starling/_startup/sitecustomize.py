@@ -27,7 +27,9 @@ PATCHES = {
         "_auto.folders.torch",
     ],
     "safetensors.torch": ["_auto.folders.safetensors"],
+    "transformers.modeling_utils": ["_layers.loading.attach"],
     "transformers.trainer": [
+        "_frameworks.huggingface.shortage.attach",
         "_frameworks.huggingface.auto.attach",
         "_frameworks.huggingface.auto.restrict",
         "_frameworks.huggingface.loggers.restrict",

@@ -17,6 +17,7 @@ from .._clock import slowdown
 from .._clock.overhead import overhead
 from .._devices.host import fetch
 from .._devices.transfers import clone_all, copy_all, wait_for
+from .._layers.window import window
 from .._session import verification
 from .._session.session import Session
 from . import comparison, fingerprint, ranks, sketch
@@ -101,6 +102,8 @@ class SharedStep(Step):
         self._began: int | None = None  # times are those of Overhead.script_time
         self._work = 0  # of the current task
         self._lone = 0  # see count
+        self._reading = 0  # of absent layers, during that work
+        self._read_before = 0
         self._share: float | None = None
         self._noise = comparison.Noise(session.generators)
         self._frozen: list[Any] = []  # samples of the frozen parameters before the current piece
@@ -195,7 +198,7 @@ class SharedStep(Step):
             self._frozen = self._replica.sample_frozen(self.batch.number)
             if self._averaged:
                 self._averaged.begin()
-        self._began = overhead.script_time()
+        self._begin_timing()
 
     def accept(self, *pieces: Piece) -> None:
         """Count some pieces as trained by the coming backward passes. This is a part of begin_work."""
@@ -212,7 +215,7 @@ class SharedStep(Step):
     def resume_work(self) -> None:
         self._noise.begin()
         self._observe()
-        self._began = overhead.script_time()
+        self._begin_timing()
 
     def end_work(self) -> None:
         if self._began is None:
@@ -223,6 +226,7 @@ class SharedStep(Step):
                     wait_for(local(self._replica.parameters[0]))
                 self._upload.pause()
             self._add_work(overhead.script_time() - self._began)
+            self._reading += window.reading - self._read_before
             self._began = None
             self._noise.end()
             if self._auditor and self._auditor.observer:
@@ -291,6 +295,10 @@ class SharedStep(Step):
     def finish(self) -> None:
         (self.completion or super().finish)()
 
+    def _begin_timing(self) -> None:
+        self._began = overhead.script_time()
+        self._read_before = window.reading
+
     def _add_work(self, nanoseconds: int) -> None:
         self._work += nanoseconds
         self.worked += nanoseconds
@@ -328,6 +336,7 @@ class SharedStep(Step):
         self._pace = 1.0  # the time that the task would have taken, as a multiple of the work
         self._work = 0
         self._lone = 0
+        self._reading = 0
         self._vector.begin_task(self._scale)
         self._losses: list[tuple[int, Any]] = []
         is_first = any(self._place(piece) == 0 for piece in pieces)
@@ -367,6 +376,8 @@ class SharedStep(Step):
         work = round(self._work * self._pace * slowdown.factor()) if is_timed else 0
         verification.spend("work", self._work * slowdown.factor() / 1e9)
         fields: dict[str, Any] = {"work": work, "faulty": is_faulty, "overflows": overflows, "whole": self.has_all_rows}
+        if self._reading:
+            fields["reading"] = self._reading
         if self.passes:
             fields["passes"] = self.passes
         if self.division:

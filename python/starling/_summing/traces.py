@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 
+from .._layers.absent import address
 from .._refusal import refuse
 from . import sketch
 
@@ -97,7 +98,7 @@ def _package(value: Any) -> str:
 def _storage(layer: Any) -> list[Any]:
     """Describe the weights of a layer. A quantised one has its scales in attributes, which it may hand to the layer."""
     return [
-        (id(p), p.shape, p.dtype, p.data_ptr(), [id(t) for t in vars(p).values() if isinstance(t, torch.Tensor)])
+        (id(p), p.shape, p.dtype, address(p), [id(t) for t in vars(p).values() if isinstance(t, torch.Tensor)])
         for p in layer.parameters(recurse=False)
     ]
 

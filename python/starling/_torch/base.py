@@ -12,6 +12,7 @@ import torch
 
 from .._agent.spans import views
 from .._devices.shards import gathered, is_sharded
+from .._layers.absent import resolved
 
 CHUNK = 1 << 18  # elements that are converted at a time
 STRIDE = 17  # between the elements in the hash of the float16 copy
@@ -32,8 +33,9 @@ def chunks(t: Any) -> Iterator[torch.Tensor]:
     elif t.is_quantized:
         yield from chunks(t.dequantize())
     elif not t.is_meta:  # an offloaded layer has only a shape
+        values = resolved(t.data)
         for start in range(0, t.numel(), CHUNK):
-            yield from views(t.data, start, min(start + CHUNK, t.numel()))
+            yield from views(values, start, min(start + CHUNK, t.numel()))
         if getattr(t, "quant_state", None) is not None:  # bitsandbytes, 4 bits
             yield from chunks(t.quant_state.absmax)
 
@@ -70,7 +72,7 @@ def _packed_hash(tensors: Mapping[str, Any], entries: list[dict[str, Any]]) -> s
     for t, state, entry in zip(tensors.values(), states, entries):
         if getattr(state, "nested", False):
             scale = round(SCALE_BINS * math.log2(float(state.offset) + 1e-30))  # type: ignore[union-attr]
-            sha.update(t.data.cpu().contiguous().view(torch.uint8).numpy())
+            sha.update(resolved(t.data).cpu().contiguous().view(torch.uint8).numpy())
             entry = {**entry, "hash": scale}
         sha.update(json.dumps(entry).encode())
     return sha.hexdigest()[:32]
