@@ -16,6 +16,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/layers"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/wire"
@@ -256,9 +257,10 @@ func wireDetails(d observe.Details) wire.Details {
 	return w
 }
 
-// wireFigures returns the finite values that no summary carries: first the evaluations, then the others, by name.
+// wireFigures returns the finite values that no summary carries: the evaluations, those of absent layers, and
+// then the others, each by name.
 func wireFigures(values map[string]observe.Number) []wire.Figure {
-	var evaluations, others []wire.Figure
+	var evaluations, memory, others []wire.Figure
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		figure := wire.Figure{Name: name, Value: float32(values[name])}
 		switch {
@@ -266,11 +268,13 @@ func wireFigures(values map[string]observe.Number) []wire.Figure {
 		case finite(values[name], 0) != figure.Value:
 		case strings.HasPrefix(name, "eval/"):
 			evaluations = append(evaluations, figure)
+		case layers.IsFigure(name):
+			memory = append(memory, figure)
 		default:
 			others = append(others, figure)
 		}
 	}
-	all := slices.Concat(evaluations, others)
+	all := slices.Concat(evaluations, memory, others)
 	return all[:min(len(all), wire.MaxFigures)]
 }
 

@@ -18,6 +18,7 @@ type hostFlags struct {
 	hosts, agents []string
 	file          string
 	slow, link    []string
+	memory        []string
 }
 
 // hostOptions lists the flags that set an option of every host.
@@ -45,6 +46,7 @@ func (f *hostFlags) add(cmd *cobra.Command) {
 	}
 	flags.StringArrayVar(&f.slow, "slow", nil, "stretch a peer's steps, as in `peer-2=5`")
 	flags.StringArrayVar(&f.link, "link", nil, "limit a peer's link, as in `peer-2=20Mbit`; without a name, all links")
+	flags.StringArrayVar(&f.memory, "memory", nil, "limit the frozen weights on a device, as in 6GB or `peer-2=6GB`")
 	flags.StringArrayVar(&f.agents, "agent", nil, "`FILE` of starling for hosts of another system")
 }
 
@@ -71,7 +73,7 @@ func (f *hostFlags) apply(cmd *cobra.Command, s *launcher.Settings) error {
 	if s.Peers, err = launcher.AddPeers(s.Peers, hosts); err != nil {
 		return usage("%w", err)
 	}
-	for option, values := range map[string][]string{"slow": f.slow, "link": f.link} {
+	for option, values := range map[string][]string{"slow": f.slow, "link": f.link, "memory": f.memory} {
 		for _, value := range values {
 			if err := launcher.SetPeerOption(s.Peers[before:], option, value); err != nil {
 				return usage("--%s: %w", option, err)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/starling-ml/starling/internal/layers"
 	"github.com/starling-ml/starling/observe"
 )
 
@@ -89,6 +90,9 @@ func (h *history) add(s Sample, rows []row) {
 	common := map[*chart][]float64{}
 	for _, r := range rows {
 		for name, value := range r.values {
+			if layers.IsFigure(name) { // the table of peers has them
+				continue
+			}
 			limit := foreignCharts
 			if r.Self || name == observe.LossValue || name == observe.AccuracyValue {
 				limit = maxCharts

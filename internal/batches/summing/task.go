@@ -189,7 +189,8 @@ func (m *Machine) handleSubmit(e Submit) {
 	}
 	t.timing.addLone(e.Lone)
 	t.timing.notePasses(e.Passes)
-	t.timing.endTask(m.now, timedTask{Load: d.load, work: r.Work, sending: d.span()}, d.isWhole, s.Offer)
+	task := timedTask{Load: d.load, work: r.Work, sending: d.span(), reading: min(max(e.Reading, 0), r.Work)}
+	t.timing.endTask(m.now, task, d.isWhole, s.Offer)
 	s.Speed = t.timing.speed(s.Offer)
 	s.Results = new(append(slices.Clone(items(s.Results)), r))
 	s.Faulty = e.Faulty

@@ -36,6 +36,7 @@ type timedTask struct {
 	stepcost.Load
 	work    protocol.Duration
 	sending protocol.Duration // its gradient, until Submit
+	reading protocol.Duration // see Submit
 }
 
 const (
@@ -130,7 +131,8 @@ func (t *timing) recentTasks() []timedTask { return t.tasks[len(t.tasks)-t.recen
 // fitCallShare finds the share under which consecutive tasks imply the most similar speeds. Unlike a regression, that
 // is hardly affected when the speed changes.
 func (t *timing) fitCallShare(o Offer) {
-	t.callShare = cmp.Or(t.callShare, stepcost.UsualCallShare)
+	reading := t.readingShare(o)
+	t.callShare = max(cmp.Or(t.callShare, stepcost.UsualCallShare), reading)
 	tasks := t.tasks
 	if len(tasks) > 2 { // see isStale
 		tasks = tasks[1:]
@@ -147,11 +149,26 @@ func (t *timing) fitCallShare(o Offer) {
 	const rounding = 1e-3
 	least := float64(betterFit*misfit(t.callShare)) - rounding
 	for _, share := range []float64{0.01, 0.05, 0.1, 0.2, 0.35, 0.5, 0.65, 0.8, maxCallShare} {
-		if sum := misfit(share); sum < least {
+		if sum := misfit(share); sum < least && share >= reading {
 			least = sum
 			t.callShare = share
 		}
 	}
+}
+
+// readingShare returns the share of a usual batch's time in which the trainer reads layers. Each call reads them all,
+// whatever its size, so the call share is at least that.
+func (t *timing) readingShare(o Offer) float64 {
+	bySize := stepcost.Trainer{MicroBatches: o.MicroBatches}
+	var shares []float64
+	for _, task := range t.recentTasks() {
+		size := bySize.Share(stepcost.Batch{Parts: o.Parts(), Usual: t.usual}, task.Load)
+		fixed := float64(task.reading) * float64(o.MicroBatches) / float64(max(task.Calls, 1))
+		if fixed > 0 && size > 0 {
+			shares = append(shares, fixed/(fixed+float64(task.work-task.reading)/size))
+		}
+	}
+	return min(median(shares), maxCallShare)
 }
 
 // workOf returns the time of a usual batch that a task implies.

@@ -47,6 +47,7 @@ func (r *Reporter) Done(e End) {
 	ownRun := r.Agent.Testnet == nil && e.Steps > 0 // a testnet prints its own results
 	if ownRun {
 		r.printAchievement(e, state.Peers)
+		r.printLayers(notice.OwnEnd)
 		r.printModel(e.Resumed || state.CheckpointStep == e.Steps)
 	}
 	r.Scores(e.Scores)

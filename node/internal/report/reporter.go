@@ -9,6 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/layers"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
@@ -54,6 +55,7 @@ type Reporter struct {
 	divisions divisions
 	usage     usage
 	checks    checks
+	layers    layers.Figures // as last reported
 }
 
 // Status is the state of the peer at a tick.

@@ -92,6 +92,7 @@ func (r *Reporter) Flush(f *ScriptMetrics, step uint64) {
 		return
 	}
 	r.Meter.Emit(r.Now(), observe.Figures{Step: step, Values: fresh})
+	r.noteLayers(fresh)
 	eval := map[string]float64{}
 	for name, value := range fresh {
 		if strings.HasPrefix(name, "eval/") {

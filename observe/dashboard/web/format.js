@@ -16,6 +16,12 @@ export const percent = (share) => (share == null ? "-" : `${Math.round(100 * sha
 /** @param {number} n */
 export const count = (n) => n.toLocaleString("en");
 
+/** @param {Value} n */
+export function bytes(n) {
+  if (n == null) return "-";
+  return n < 1e9 ? `${figure(n / 1e6, 3)} MB` : `${figure(n / 1e9, 3)} GB`;
+}
+
 /** Formats a short duration. @param {Value} s */
 export function seconds(s) {
   if (!s) return "-";

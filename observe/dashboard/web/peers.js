@@ -1,7 +1,7 @@
 // The table of peers with its controls, and the links of the selected peer.
 
 import { arrange, find, html, setRows, setText, svg } from "./dom.js";
-import { ACCURACY, LOSS, RATE, WAITING, count, figure, percent, seconds } from "./format.js";
+import { ACCURACY, LOSS, RATE, WAITING, bytes, count, figure, percent, seconds } from "./format.js";
 import { shapeOf, shownRole } from "./graph.js";
 import { order, selectedPeers, sharesBatches, state, toggle } from "./state.js";
 
@@ -32,8 +32,16 @@ const columns = [
   { title: "Computing", value: (p) => p.sharing?.computing_ratio, format: percent, optional: true },
   { title: "Waiting", value: (p) => p.values[WAITING], format: percent, unless: (mesh) => mesh.plain && mesh.ended !== "" },
   { title: "Exchanging", value: (p) => p.sharing?.exchanging_ratio, format: percent, optional: true },
+  { title: "Resident layers", value: residentLayers, format: (text) => text ?? "-", optional: true },
+  { title: "Peak memory", value: (p) => p.values["memory/peak_bytes"], format: bytes, optional: true },
+  { title: "Reading", value: (p) => p.values["memory/reading_ratio"], format: percent, optional: true },
   { title: "Influence", value: (p) => p.influence || null, format: share, unless: (mesh) => mesh.plain },
 ];
+
+/** @param {Peer} p */
+function residentLayers({ values }) {
+  return values["memory/layers"] ? `${values["memory/resident_layers"]} of ${values["memory/layers"]}` : null;
+}
 
 /** Keeps the small shares of a large mesh apart. @param {number?} x */
 function share(x) {

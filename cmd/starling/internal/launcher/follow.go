@@ -41,6 +41,7 @@ type View struct {
 	total     uint64          // the step at which its run ends, as last reported; 0: unknown
 	loadTime  time.Duration   // for which the launcher has seen it load
 	summary   []notice.Notice // what its agent has said of the run at its end
+	ownEnd    notice.Notice   // what it has said of itself then
 	refusal   string          // why it and another peer of the run refuse each other; empty once it trains or ends
 	hadSolo   bool            // it has been seen in one, so the other peers may be far behind it
 	wasEnding bool            // that was its activity when its agent last answered
@@ -269,7 +270,7 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		}
 		f.stopRemaining(ctx, r, views)
 		if ranked := rank(views); len(ranked) > 0 {
-			f.summarise(ranked[0])
+			f.summarise(ranked[0], views)
 		}
 		f.repeatTroubles()
 		return ctx.Err()
@@ -291,10 +292,15 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 	return ErrStopped
 }
 
-// summarise prints what a peer's agent has said of the run.
-func (f *follower) summarise(v View) {
+// summarise prints what a peer's agent has said of the run, and what all have said of themselves.
+func (f *follower) summarise(v View, views []View) {
 	for _, line := range v.summary {
 		f.Say(line.Label, "%s", line.Text)
+	}
+	for _, each := range views {
+		if line := each.ownEnd; line.Text != "" {
+			f.Say(line.Label, "%s", line.Text)
+		}
 	}
 	if v.absence() != sawAll {
 		f.Say("note", "the summary and the files are those of %s, which has restarted or joined late; no finished peer "+

@@ -34,6 +34,7 @@ type Host struct {
 	Port    int     `json:"port,omitempty"`
 	Slow    float64 `json:"slow,omitempty"`
 	Link    string  `json:"link,omitempty"`
+	Memory  int64   `json:"memory,omitempty"` // bytes of frozen weights on its device; 0: as many as fit
 }
 
 func (h Host) local() bool { return h.Destination == Local }
@@ -51,7 +52,7 @@ func (h Host) dir() string {
 }
 
 // options lists the options of a line in a host file.
-var options = []string{"peers", "venv", "dir", "folder", "address", "port", "slow", "link"}
+var options = []string{"peers", "venv", "dir", "folder", "address", "port", "slow", "link", "memory"}
 
 // SetOption sets an option from its text.
 func (h *Host) SetOption(name, value string) (err error) {
@@ -83,6 +84,8 @@ func (h *Host) SetOption(name, value string) (err error) {
 		}
 	case "link":
 		h.Link, err = value, new(settings.Rate).UnmarshalText([]byte(value))
+	case "memory":
+		h.Memory, err = parseMemory(value)
 	default:
 		return fmt.Errorf("unknown option %q: the options are %s", name, strings.Join(options, ", "))
 	}
@@ -98,6 +101,14 @@ func parseCount(text string, most int) (int, error) {
 		return 0, fmt.Errorf("give a number from 1 to %d", most)
 	}
 	return n, nil
+}
+
+func parseMemory(text string) (int64, error) {
+	var size settings.Bytes
+	if err := size.UnmarshalText([]byte(text)); err != nil || size < 1 {
+		return 0, errors.New("give a size above 0, such as 6GB")
+	}
+	return int64(size), nil
 }
 
 var dnsName = regexp.MustCompile(`^\w[\w.-]*$`)

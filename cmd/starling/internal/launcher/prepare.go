@@ -15,6 +15,7 @@ import (
 func (s *startup) script(m *member) host.Script {
 	script := host.Script{Command: s.run.Command, Env: s.run.Env, Slow: m.Slow, GPU: m.GPU, Attach: !s.run.NoAttach}
 	script.Seed = s.run.Seed
+	script.Memory = m.Memory
 	for _, p := range s.run.Peers {
 		if p.Destination == m.Destination {
 			script.Of++

@@ -37,13 +37,15 @@ func (w *watcher) print(status host.Status) {
 		switch {
 		case n.Kind == notice.Summary:
 			w.view.summary = append(w.view.summary, n)
+		case n.Kind == notice.OwnEnd:
+			w.view.ownEnd = n
 		case n.Kind == notice.Takeover:
 			// The first answer of each peer has its past takeovers, and the peers answer in any order.
 			if isOutdated := !w.view.Seen && n.Term < w.term; !isOutdated {
 				w.term = n.Term
 				w.Say(n.Label, "%s", n.Text)
 			}
-		case n.Kind == notice.News && shown:
+		case n.Kind == notice.Own, n.Kind == notice.News && shown:
 			w.Say(n.Label, "%s", n.Text)
 		case n.Kind != notice.News:
 			w.report(name, n)

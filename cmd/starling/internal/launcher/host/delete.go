@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/internal/disk"
 )
 
-// deletePeer deletes the peer's folder. With the project's last peer on this host it also deletes the environment that
-// the launcher has installed beside it.
+// deletePeer deletes the peer's folder, and the cache of layers. With the project's last peer on this host it also
+// deletes the environment that the launcher has installed beside it.
 func (s *server) deletePeer(ctx context.Context) error {
 	entries, _ := os.ReadDir(s.place.Dir) // it may be gone already
 	for _, entry := range entries {
@@ -27,6 +27,9 @@ func (s *server) deletePeer(ctx context.Context) error {
 		return err
 	}
 	parent := filepath.Dir(s.place.Dir)
+	if err := os.RemoveAll(filepath.Join(parent, layersDir)); err != nil {
+		return err
+	}
 	if rest, _ := os.ReadDir(parent); len(rest) == 1 && rest[0].Name() == VenvDir {
 		return os.RemoveAll(parent)
 	}
@@ -36,3 +39,6 @@ func (s *server) deletePeer(ctx context.Context) error {
 
 // VenvDir is the default environment of Client.Install, beside the folders of a project's peers.
 const VenvDir = ".venv"
+
+// layersDir is the cache of converted layers, beside the same folders.
+const layersDir = ".layers"

@@ -17,6 +17,7 @@ type Script struct {
 	Command []string `json:"command"`
 	Env     []string `json:"env,omitempty"`     // NAME=VALUE
 	Slow    float64  `json:"slow,omitempty"`    // the factor on the duration of its steps
+	Memory  int64    `json:"memory,omitempty"`  // bytes of frozen weights that it may keep on its device
 	Of      int      `json:"of"`                // the number of the run's peers on its host
 	GPU     string   `json:"gpu,omitempty"`     // the only one that it sees
 	TryGPU  bool     `json:"try_gpu,omitempty"` // the check tries a GPU with PyTorch
@@ -59,6 +60,11 @@ func (s *server) environment(script Script) (environ.List, error) {
 	if script.Slow > 1 {
 		env.Set(SlowVariable, strconv.FormatFloat(script.Slow, 'g', -1, 64))
 	}
+	if script.Memory > 0 {
+		env.Set(weightLimitVariable, strconv.FormatInt(script.Memory, 10))
+	}
+	env.Set(layerCacheVariable, filepath.Join(filepath.Dir(s.place.Dir), layersDir))
+	env.Set(hostPeersVariable, strconv.Itoa(max(script.Of, 1)))
 	env.DivideCores(script.Of)
 	if script.GPU != "" {
 		env.SetGPU(script.GPU)
@@ -113,6 +119,13 @@ const (
 	CopyVariable = "STARLING_COPY"
 	// RecordsVariable names the folder of writesFile and foldersFile.
 	RecordsVariable = "STARLING_RECORDS"
+)
+
+// These variables are for a model of which the Python package keeps only some layers on the device.
+const (
+	weightLimitVariable = "STARLING_WEIGHT_LIMIT" // Script.Memory
+	layerCacheVariable  = "STARLING_LAYER_CACHE"  // the folder for converted layers
+	hostPeersVariable   = "STARLING_HOST_PEERS"   // Script.Of
 )
 
 // SlowVariable makes the Python package stretch each step by a factor.
