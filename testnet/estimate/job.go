@@ -1,7 +1,6 @@
 package estimate
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -25,13 +24,15 @@ type Job struct {
 	MicroBatches int
 	// Rows is the number in each, if peers may divide them.
 	Rows int
+	// Layers says how much of the model the machines keep on their devices.
+	Layers Layers
 
 	freeCopies bool // see limit
 }
 
 // Machine is one of those.
 type Machine struct {
-	Step float64 // seconds
+	Step float64 // seconds, with the whole model on its device
 	Rate float64 // bytes per second in the slower direction; 0: no limit
 }
 
@@ -80,8 +81,8 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 	if j.MicroBatches < 0 || !j.layout().Valid() {
 		return nil, fmt.Errorf("%d micro-batches: give a number from 1 to %d", j.MicroBatches, protocol.MaxMicroBatches)
 	}
-	machines := slices.Clone(j.Machines)
-	slices.SortStableFunc(machines, func(a, b Machine) int { return cmp.Compare(a.Step, b.Step) })
+	j = j.sorted()
+	machines := j.Machines
 	var all []Forecast
 	for _, size := range sizes {
 		if size < 2 || size > min(len(machines), MaxPeers) {

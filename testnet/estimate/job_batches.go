@@ -50,10 +50,11 @@ func (j Job) sharedStep() stepcost.Step {
 	s := stepcost.Step{Layout: j.layout()}
 	s.Gradient = gradient.Shape{Size: j.Params, Coded: j.Params - j.Params%gradient.Block}
 	s.Batch.Parts = s.Layout.Rows
-	for _, m := range j.Machines {
+	for i, m := range j.Machines {
 		t := stepcost.Trainer{
 			MicroBatches: s.Layout.MicroBatches, CallShare: stepcost.UsualCallShare, Overlap: stepcost.UsualOverlap,
 		}
+		t.CallShare = min(max(t.CallShare, j.reading(i)/m.Step), stepcost.MaxCallShare)
 		t.Work = protocol.Second.Times(min(m.Step, maxStep))
 		s.Peers = append(s.Peers, stepcost.Peer{Trainer: t, Up: m.Rate, Down: m.Rate})
 	}

@@ -22,6 +22,7 @@ func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 	var text strings.Builder
 	alone := forecasts[0].Speedup * (forecasts[0].Training + forecasts[0].Ending)
 	fmt.Fprintf(&text, "%d steps take %s on the fastest machine alone\n", j.Steps, clock(alone))
+	text.WriteString(j.describeReading())
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "peers\tsteps per exchange\ttraining\tending\tspeed-up\tlimit\t")
 	best := Forecast{Peers: 1, Speedup: 1}

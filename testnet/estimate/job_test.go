@@ -27,16 +27,16 @@ func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 		job      Job
 		measured float64
 	}{
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true, 1, 0, false}, 1.75},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true, 1, 0, false}, 2.24},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true, 1, 0, false}, 2.19},
-		{Job{lora, 1024, equalMachines(2, 2, 0), true, 1, 0, false}, 1.82},
-		{Job{lora, 1024, equalMachines(4, 2, 0), true, 1, 0, false}, 3.03},
-		{Job{lora, 1024, equalMachines(8, 2, 0), true, 1, 0, false}, 4.22},
-		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true, 1, 0, false}, 1.74},
-		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true, 1, 0, false}, 2.91},
-		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true, 1, 0, false}, 4.25},
-		{Job{transformer, 2048, uneven, true, 1, 0, false}, 2.00},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true, 1, 0, Layers{}, false}, 1.75},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true, 1, 0, Layers{}, false}, 2.24},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true, 1, 0, Layers{}, false}, 2.19},
+		{Job{lora, 1024, equalMachines(2, 2, 0), true, 1, 0, Layers{}, false}, 1.82},
+		{Job{lora, 1024, equalMachines(4, 2, 0), true, 1, 0, Layers{}, false}, 3.03},
+		{Job{lora, 1024, equalMachines(8, 2, 0), true, 1, 0, Layers{}, false}, 4.22},
+		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true, 1, 0, Layers{}, false}, 1.74},
+		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true, 1, 0, Layers{}, false}, 2.91},
+		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true, 1, 0, Layers{}, false}, 4.25},
+		{Job{transformer, 2048, uneven, true, 1, 0, Layers{}, false}, 2.00},
 	} {
 		got, bound := speedupOf(t, c.job), 0.2
 		if c.job.Params == distilgpt2 {

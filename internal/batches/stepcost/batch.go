@@ -74,6 +74,8 @@ type Trainer struct {
 const (
 	// UsualCallShare stands for a CallShare that has not been measured.
 	UsualCallShare = 0.1
+	// MaxCallShare leaves some of the time to the size of the micro-batches.
+	MaxCallShare = 0.95
 	// UsualOverlap is the share of a call in its backward pass if most weights are frozen. It is larger otherwise.
 	UsualOverlap = 0.5
 )

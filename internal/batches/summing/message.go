@@ -279,7 +279,7 @@ func (s Status) valid() bool {
 	parts := s.Offer.Parts()
 	malformed := func(r Result) bool { return !r.within(parts) || !inTime(r.Work) || !inTime(r.Took) }
 	hasOffer := s.Offer.valid() || s.Offer == Offer{} && s.Phase == Absent
-	hasShares := s.CallShare >= 0 && s.CallShare <= maxCallShare && s.Overlap >= 0 && s.Overlap <= 1
+	hasShares := s.CallShare >= 0 && s.CallShare <= stepcost.MaxCallShare && s.Overlap >= 0 && s.Overlap <= 1
 	hasCosts := hasShares && s.Sizes.Valid(parts) && s.Usage.valid() &&
 		len(items(s.Rates)) <= MaxPeers && (s.MinBits == 0 || s.MinBits.Valid()) && inTime(s.Contact.Within)
 	hasTimes := inTime(s.Cost.Fixed) && inTime(s.Cost.Work) && inTime(s.Whole) && inTime(s.Coding) && inTime(s.Own)

@@ -45,7 +45,7 @@ const (
 	// staleAfter is the idle time after which a peer times a task again, as a multiple of its last one.
 	staleAfter = 16
 	// A call share replaces the current one only if its misfit is less than betterFit times as large.
-	maxCallShare, betterFit = 0.95, 0.9
+	betterFit = 0.9
 )
 
 func (t *timing) beginStep(now protocol.Time, b Begin) {
@@ -148,7 +148,7 @@ func (t *timing) fitCallShare(o Offer) {
 	}
 	const rounding = 1e-3
 	least := float64(betterFit*misfit(t.callShare)) - rounding
-	for _, share := range []float64{0.01, 0.05, 0.1, 0.2, 0.35, 0.5, 0.65, 0.8, maxCallShare} {
+	for _, share := range []float64{0.01, 0.05, 0.1, 0.2, 0.35, 0.5, 0.65, 0.8, stepcost.MaxCallShare} {
 		if sum := misfit(share); sum < least && share >= reading {
 			least = sum
 			t.callShare = share
@@ -168,7 +168,7 @@ func (t *timing) readingShare(o Offer) float64 {
 			shares = append(shares, fixed/(fixed+float64(task.work-task.reading)/size))
 		}
 	}
-	return min(median(shares), maxCallShare)
+	return min(median(shares), stepcost.MaxCallShare)
 }
 
 // workOf returns the time of a usual batch that a task implies.

@@ -68,3 +68,24 @@ func TestAWholeStepGrowsWithTheBatchesThatTheLoopAccumulates(t *testing.T) {
 		t.Errorf("a whole step of two batches takes %v", got)
 	}
 }
+
+func TestATrainerThatReadsLayersGetsFewCalls(t *testing.T) {
+	offer := Offer{MicroBatches: 1, Rows: 8, Splits: true}
+	lengths := []int{100, 100, 100, 100, 40, 40, 40, 40}
+	batch := stepcost.Batch{Parts: 8, Sizes: &stepcost.Sizes{Padded: lengths, Trimmed: lengths}, Usual: 800}
+	for _, c := range []struct {
+		reading protocol.Duration
+		share   float64
+		calls   int
+	}{{0, stepcost.UsualCallShare, 2}, {3 * protocol.Second, 0.6, 1}} {
+		var times timing
+		task := timedTask{Load: stepcost.Load{Calls: 1, Parts: 4}, work: 4 * protocol.Second, reading: c.reading}
+		times.endTask(times.instructed.Add(task.work), task, false, offer)
+		trainer := stepcost.Trainer{MicroBatches: 1, CallShare: times.speed(offer).CallShare}
+		calls, _ := trainer.Calls(batch, stepcost.Rows(nil, 0, 8), true)
+		if math.Abs(trainer.CallShare-c.share) > 1e-9 || len(calls) != c.calls {
+			t.Errorf("after reading for %v, the call share is %v with %d calls, want %v with %d",
+				c.reading, trainer.CallShare, len(calls), c.share, c.calls)
+		}
+	}
+}
