@@ -57,7 +57,7 @@ def main(options: dict[str, Any]) -> int:
     for i, device in enumerate(devices):
         result = Trial(options["program"], device, options["imports"], folder / str(i)).run(options["seconds"])
         result["error"] = anonymous(result["error"])
-        for check in *result["checks"], result["sharing"]:
+        for check in *result["checks"], result["sharing"], result["reading"]:
             check["detail"] = anonymous(check["detail"])
         results.append({"device": device, "name": found["devices"][device], **result})
     report = {

@@ -21,6 +21,10 @@ LEAST = 0.05  # what must arrive under trickle, whose mean shifts if an exchange
 LEFT = 0.75  # of the distance between the peers, after the few exchanges that end a script under trickle
 
 
+class SkippedError(Exception):
+    """This version of PyTorch lacks what a check tests."""
+
+
 class Failed(Exception):
     """A fault that a check has found."""
 
@@ -81,8 +85,20 @@ def sharing(_run: Run, records: Records) -> None:
         for bits, share in records(peer, "codes").items():
             if not share <= ROUNDING["float32"]:
                 raise Failed(f"a gradient in {bits} bits differs from the CPU's by {share:.0%}")
+    if not all(records(peer, "rows")["may"] for peer in PEERS):
+        raise SkippedError
     if not any(records(peer, "rows")["divided"] for peer in PEERS):
         raise Failed("each peer has trained all rows")
+
+
+def reading(_run: Run, records: Records) -> None:
+    """An adapter learns the same whether the frozen layers are resident or read when they are needed."""
+    for peer in PEERS:
+        if not (errors := records(peer, "errors")):
+            raise SkippedError
+        for kind, share in errors.items():
+            if not share <= ROUNDING["float32"]:
+                raise Failed(f"an adapter on layers in {kind} differs by {share:.0%} if they are read")
 
 
 def settled(records: Records, record: str) -> bool:

@@ -18,9 +18,9 @@ from torch import nn
 
 from .._loops.ranges import steps
 from ..pytorch import wrap
-from . import hardware, sharing
+from . import hardware, reading, sharing
 from .checks import mixing, settled
-from .plan import BLOCK, CHECKED, PEERS, POLL, SHARED, TIMED, Run, Values, receive, records_in, save
+from .plan import BLOCK, CHECKED, PEERS, POLL, READING, SHARED, TIMED, Run, Values, receive, records_in, save
 
 RATE = 0.5  # high, so that a few steps change each tensor by much more than 16 bits round away
 SHIFT = 0.125
@@ -232,6 +232,10 @@ def main(name: str, place: str, life: str, *modules: str) -> None:
         (first_life if life == "first" else second_life)(Peer(name, life, run, device))
     for run in TIMED if life == "second" else ():
         overhead(Peer(name, life, run, device))
+    if life == "second":
+        peer = Peer(name, life, READING, device)
+        peer.doing("reading")
+        peer.record("errors", reading.errors(device, peer.folder))
     for run in SHARED if life == "second" else ():  # last, because --loss patches PyTorch for the rest of the process
         peer = Peer(name, life, run, device)
         peer.doing("sharing")

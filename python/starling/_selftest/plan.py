@@ -23,7 +23,7 @@ class Run(NamedTuple):
     """A run of two peers."""
 
     recipe: str
-    kind: str  # "float32" or "16-bit" if it is checked, "overhead", or what its peers divide
+    kind: str  # "float32" or "16-bit" if it is checked, "overhead", "layers", or what its peers divide
 
     def folder(self, peer: str) -> str:
         """Return the folder of a peer and its agent, relative to that of the device."""
@@ -33,6 +33,7 @@ class Run(NamedTuple):
 CHECKED = [Run(recipe, kind) for recipe in ("dpsgd", "trickle") for kind in ("float32", "16-bit")]
 TIMED = [Run(recipe, "overhead") for recipe in ("auto", "trickle")]
 CALLS, LOADER = SHARED = [Run("auto", kind) for kind in ("calls", "loader")]
+READING = Run("auto", "layers")  # it has no agents
 
 
 def save(folder: pathlib.Path, name: str, values: Values) -> None:

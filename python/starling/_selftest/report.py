@@ -38,9 +38,10 @@ def _device(device: dict[str, Any]) -> list[str]:
         rows.append([run, *(check["result"] for check in checks)])
     lines = [(f"{row[0]:<18}" + "".join(f"{cell:<10}" for cell in row[1:])).rstrip() for row in rows]
     lines.append(f"{'shared batches':<18}{device['sharing']['result']}")
+    lines.append(f"{'reading layers':<18}{device['reading']['result']}")
     for times in device["overhead"]:
         steps = f"{times['with_agent_s'] * 1000:.2f} ms a step, {times['alone_s'] * 1000:.2f} ms without an agent"
         lines.append(f"{'overhead ' + times['recipe']:<18}{times['ratio']:.2f}x: {steps}")
-    judged = *device["checks"], device["sharing"]
+    judged = *device["checks"], device["sharing"], device["reading"]
     faults = [f"{c['check']}, {c['recipe']} {c['type']}: {c['detail']}" for c in judged if c["detail"]]
     return lines + [f"failed: {fault}" for fault in [*faults, device["error"]] if fault]

@@ -35,11 +35,11 @@ def train(run: Run, folder: pathlib.Path, device: torch.device) -> None:
     model = _model().to(device)
     is_divided = _divide_calls(model) if run == CALLS else _divide_loader(model)
     save(folder, "trained", _weights(model))
-    save(folder, "rows", {"divided": np.array(is_divided)})
+    save(folder, "rows", {"divided": np.array(is_divided), "may": np.array(run != CALLS or calls.is_supported())})
 
 
 def _divide_calls(model: nn.Module) -> bool:
-    """Train, and report whether the peers have divided a call, if this version of PyTorch can."""
+    """Train, and report whether the peers have divided a call."""
     loop, rows = CallsLoop(), set[int]()
     optimizer = _optimizer(model)
     with generators.in_common():
@@ -49,7 +49,7 @@ def _divide_calls(model: nn.Module) -> bool:
     with mesh, nn.modules.module.register_module_forward_pre_hook(lambda _, inputs: rows.add(len(inputs[0]))):
         _train(model, optimizer)
         loop.finish()
-    return any(trial.ROWS < count < BATCH for count in rows) or not calls.is_supported()
+    return any(trial.ROWS < count < BATCH for count in rows)
 
 
 def _divide_loader(model: nn.Module) -> bool:

@@ -12,8 +12,8 @@ from typing import Any
 
 import numpy as np
 
-from .checks import CHECKS, Failed, sharing
-from .plan import BLOCK, CHECKED, PEERS, SHARED, TIMED, Records, Run, load, records_in, save
+from .checks import CHECKS, Failed, SkippedError, reading, sharing
+from .plan import BLOCK, CHECKED, PEERS, READING, SHARED, TIMED, Records, Run, load, records_in, save
 from .processes import Child, Processes
 
 # The first life ends with its scripts, and the second by the run's clock. That starts at the steps of the first.
@@ -37,20 +37,24 @@ class Trial:
         for i, run in enumerate([*CHECKED, *TIMED, *SHARED]):
             for peer in PEERS:
                 self._configure(run, peer, self._folder / f"{i}{peer}")
+        for peer in PEERS:
+            (self._folder / READING.folder(peer)).mkdir(parents=True)
         try:
             with Processes(seconds) as processes:
                 self._say("training, mixing and ending")
                 self._live(processes, "first", CHECKED, "moved")
-                self._say("resuming, ending, timing and sharing batches")
+                self._say("resuming, ending, timing, reading layers and sharing batches")
                 self._live(processes, "second", [*CHECKED, *TIMED, *SHARED], "ended")
         except Failed as failure:
             self._blame(failure)
         checks = [self._judge(check, run) for run in CHECKED for check in CHECKS.values()]
         overhead = [times for run in TIMED if (times := self._overhead(run))]
         divisions = [self._judge(sharing, run) for run in SHARED]
-        shared = next((each for each in divisions if each["result"] != "ok"), divisions[0])
-        ok = not self._error and all(check["result"] == "ok" for check in (*checks, shared))
-        return {"ok": ok, "error": self._error, "checks": checks, "sharing": shared, "overhead": overhead}
+        shared = min(divisions, key=lambda each: ["failed", "not run", "skipped", "ok"].index(each["result"]))
+        read = self._judge(reading, READING)
+        ok = not self._error and all(check["result"] in ("ok", "skipped") for check in (*checks, shared, read))
+        results = {"checks": checks, "sharing": shared, "reading": read, "overhead": overhead}
+        return {"ok": ok, "error": self._error, **results}
 
     def _say(self, what: str) -> None:
         print(f"{self._device:<10} {what}", file=sys.stderr, flush=True)
@@ -121,7 +125,7 @@ class Trial:
         culprit = next((peer for peer in PEERS if str(failure).startswith(f"peer {peer} ")), PEERS[0])
         doing = self._folder / f"{culprit}.doing"
         check, *run = (doing.read_text() if doing.exists() else "").split() or [""]
-        if check in (*CHECKS, sharing.__name__):
+        if check in (*CHECKS, sharing.__name__, reading.__name__):
             self._failures[check, Run(*run)] = str(failure)
         else:
             self._error = f"{check}: {failure}" if check else str(failure)
@@ -134,6 +138,8 @@ class Trial:
                 judge(run, records_in(self._folder, run))
         except Failed as failure:
             detail = str(failure)
+        except SkippedError:
+            result = "skipped"
         except FileNotFoundError:  # a process has failed before
             result = "not run"
         result = "failed" if detail else result

@@ -23,7 +23,7 @@ def test_a_registered_device_passes(folder):
     assert re.findall(r"(?m)^(\w+:\d|cpu) ", out) == ["gpu:0"]
     assert len(re.findall(r"(?m)^  (dpsgd|trickle) b?float\d\d( +ok){4}$", out)) == 4
     assert len(re.findall(r"(?m)^  overhead \w+ +[\d.]+x", out)) == 2
-    assert "\n  shared batches    ok\n" in out
+    assert "\n  shared batches    ok\n  reading layers    ok\n" in out
     assert out.endswith("result     ok\n")
 
 
