@@ -51,7 +51,7 @@ var reserved = []string{
 	"STARLING_SOCKET", "STARLING_BOARD", node.RunKeyVariable, startVariable, joinVariable,
 	host.SlowVariable, host.AttachVariable, host.CopyVariable,
 	host.RecordsVariable, host.SeedVariable, host.LossVariable, host.VerifyVariable, host.GPUVariable,
-	sequence.Variable,
+	host.WeightLimitVariable, host.LayerCacheVariable, host.HostPeersVariable, sequence.Variable,
 }
 
 // read reads the configuration files.

@@ -9,6 +9,7 @@ It follows the rules of real accelerators that the CPU does not have:
   counted() lists these waits.
 - While one thread is in blocked(), as in a collective of NCCL, the waits of other threads do not end.
 - Copies inside torch.gpu.stream wait for nothing. An event waits for the work that was queued before it.
+- Inside allocating(), its memory is limited, and it lists the kernels that are unsafe beside another stream.
 - Inside metal(), it has no pinned memory, and a copy to the host needs an address that is a multiple of 4.
 
 The CPU's kernels do the arithmetic. PyTorch 2.10 and later have the hook that this needs; see AVAILABLE.
@@ -46,6 +47,8 @@ class Stream:
     def wait(self):
         if getattr(backend.thread, "has_own_stream", False):
             return
+        if backend.allocator:
+            backend.allocator.finished = backend.allocator.launched
         if self.counters:
             frames = [f for f in traceback.extract_stack() if pathlib.Path(f.filename).is_relative_to(PACKAGE)]
             if frames and frames[-1].name not in CALLERS:
@@ -56,6 +59,58 @@ class Stream:
                 time.sleep(left)
 
 
+class Allocator:
+    """Follows the rules of CUDA's allocator for tensors of another stream.
+
+    A kernel of the default stream must not read one before that stream has been synchronised. And the other stream may
+    reuse its memory as soon as it is freed, even if such a kernel is still queued, unless record_stream was called.
+    """
+
+    def __init__(self, capacity):
+        self.capacity = capacity
+        self.used = self.peak = 0
+        self.launched = self.finished = 0  # of those kernels; one finishes only when the host waits for it
+        self.faults = set()
+        self._blocks = {}  # by address
+        self._lock = threading.RLock()
+
+    def allocate(self, storage):
+        address, size = storage.data_ptr(), storage.nbytes()
+        with self._lock:
+            if address in self._blocks or not size:
+                return
+            if self.used + size > self.capacity:
+                raise torch.OutOfMemoryError(f"{NAME} out of memory. Tried to allocate {size} bytes")
+            self.used += size
+            self.peak = max(self.peak, self.used)
+            is_foreign = getattr(backend.thread, "has_own_stream", False)
+            self._blocks[address] = {"foreign": is_foreign, "arriving": is_foreign, "recorded": False, "until": 0}
+        weakref.finalize(storage, self._free, address, size)
+
+    def _free(self, address, size):
+        with self._lock:
+            self.used -= size
+            block = self._blocks.pop(address)
+        if block["until"] > self.finished and not block["recorded"]:
+            self.faults.add("reused before its kernel has run")
+
+    def arrive(self):
+        with self._lock:
+            for block in list(self._blocks.values()):
+                block["arriving"] = False
+
+    def record(self, t):
+        self._blocks[t.untyped_storage().data_ptr()]["recorded"] = True
+
+    def use(self, t):
+        block = self._blocks.get(t.untyped_storage().data_ptr())
+        if block and block["foreign"] and not getattr(backend.thread, "has_own_stream", False):
+            self.launched += 1
+            block["until"] = self.launched
+            if block["arriving"]:
+                self.faults.add("used before its copy has ended")
+
+
 class Backend:
     """The module torch.gpu."""
 
@@ -63,6 +118,7 @@ class Backend:
         self.generator = torch.Generator()
         self.metal = self.capturing = False
         self.thread = threading.local()
+        self.allocator = None
 
     class GPUGraph:
         def capture_begin(self):
@@ -74,14 +130,32 @@ class Backend:
 
         def record(self, _stream):
             self.at = max(stream.idle_at, time.monotonic())
+            self.allocator = backend.allocator
+            self.launched = self.allocator and self.allocator.launched
 
         def synchronize(self):
+            if self.allocator:
+                self.allocator.finished = max(self.allocator.finished, self.launched)
             time.sleep(max(self.at - time.monotonic(), 0))
 
         def elapsed_time(self, end):
             return 1000 * (end.at - self.at)
 
-    Stream = current_stream = set_device = staticmethod(lambda device: device)
+    class Stream:
+        def __init__(self, device=None):
+            pass
+
+        def synchronize(self):
+            if backend.allocator:
+                backend.allocator.arrive()
+
+    current_stream = staticmethod(lambda device=None: torch.Stream(stream_id=0, device_index=0, device_type=20))
+    set_device = staticmethod(lambda device: device)
+
+    def mem_get_info(self, device=None):
+        return self.allocator.capacity - self.allocator.used, self.allocator.capacity
+
+    memory_reserved = memory_allocated = staticmethod(lambda device=None: 0)  # it caches nothing
 
     @contextmanager
     def stream(self, _):
@@ -144,6 +218,16 @@ def blocked():
 
 
 @contextmanager
+def allocating(capacity=1 << 40):
+    """Yield an Allocator."""
+    backend.allocator = Allocator(capacity)
+    try:
+        yield backend.allocator
+    finally:
+        backend.allocator = None
+
+
+@contextmanager
 def metal():
     """Follow the rules of Apple's GPUs."""
     backend.metal = True
@@ -168,6 +252,8 @@ def _adopt(host, tensor=None):
     memory = host.untyped_storage()
     storage = torch._C._construct_storage_from_data_pointer(memory.data_ptr(), torch.device(NAME, 0), memory.nbytes())
     storage.memory = memory
+    if backend.allocator:
+        backend.allocator.allocate(storage)
     if tensor is None:
         tensor = torch._C._acc.create_empty_tensor((0,), host.dtype)
     geometry = host.storage_offset(), host.shape, host.stride()
@@ -204,6 +290,8 @@ def _run(op, *arguments, **options):
 
     def lower(value):
         if is_on_device(value):
+            if backend.allocator:
+                backend.allocator.use(value)
             view = host_view(value)
             originals[id(view)] = view, value
             return view
@@ -272,6 +360,7 @@ def _register():
     fallbacks, kernels = torch.library.Library("_", "IMPL"), torch.library.Library("aten", "IMPL", "PrivateUse1")
     fallbacks.fallback(_run, "PrivateUse1")
     kernels.impl("_copy_from", _copy)
+    kernels.impl("record_stream", lambda t, _: backend.allocator.record(t) if backend.allocator else None)
     kernels.impl("_has_compatible_shallow_copy_type", lambda a, b: True)  # Module.to then keeps its parameters
     kernels.impl("convolution_overrideable", lambda *a: _run(torch.ops.aten.convolution.default, *a))
     kernels.impl("convolution_backward_overrideable", _convolution_backward)

@@ -11,6 +11,7 @@ import pytest
 import safetensors.torch
 import torch
 import transformers
+from starling._frameworks.huggingface import shortage
 from starling._layers import loading, plan, residency, stack
 from transformers import modeling_utils
 
@@ -32,6 +33,7 @@ IDS = torch.arange(32).view(2, 16) * 7 % 96
 @functools.cache
 def attach():
     loading.attach(modeling_utils)
+    shortage.attach(transformers)
 
 
 def create(folder, kind="llama", dtype=torch.bfloat16):
@@ -92,6 +94,25 @@ def train(model, steps=2):
         model(input_ids=ids, labels=ids).loss.backward()
         optimizer.step()
     return {name: p.detach().cpu() for name, p in trained.items()}
+
+
+def fine_tune(path, folder, device="cpu"):
+    """Return the adapter, the logged losses and the resident layers of a Trainer."""
+    settings = transformers.TrainingArguments(
+        folder, max_steps=2, gradient_accumulation_steps=2, per_device_train_batch_size=2, learning_rate=0.1,
+        logging_steps=1, save_strategy="no", report_to=[], optim="sgd", use_cpu=True, disable_tqdm=True,
+    )  # fmt: skip
+    settings.__dict__["_setup_devices"] = torch.device(device)  # it knows only the real backends
+    rows = [{"input_ids": row, "labels": row} for row in torch.cat([IDS + i for i in range(4)]) % 96]
+    model = adapt(load(path))
+    trainer = transformers.Trainer(model, settings, train_dataset=rows)
+    trainer.accelerator.state._shared_state["device"] = torch.device(device)
+    try:
+        trainer.train()
+    finally:
+        trainer.accelerator.state._reset_state(reset_partial_state=True)
+    trained = {name: p.detach().cpu() for name, p in model.named_parameters() if p.requires_grad}
+    return trained, [entry["loss"] for entry in trainer.state.log_history[:-1]], resident_layers(model)
 
 
 def everything(model, folder):

@@ -168,6 +168,8 @@ def _uncompiled() -> Callable[..., Any]:
 
 
 def _run(op: Any, args: Any, options: dict[str, Any]) -> Any:
+    if op is aten._has_compatible_shallow_copy_type.default:  # Module.to asks, which must not read the weight
+        return True
     is_on_absent = bool(args) and isinstance(args[0], Absent)
     if is_on_absent and op.is_view:
         return _view(op, args, options)

@@ -52,11 +52,17 @@ def of(device: torch.device) -> Memory | None:
 
 
 def of_host(root: Path = Path("/")) -> Memory:
-    """Return the memory of the host, within the limits of this process's cgroups. The page cache counts as free."""
+    """Return the memory of the host, within the limits of this process and its cgroups. The page cache counts as free."""
     import psutil  # accelerate needs it
 
     machine = psutil.virtual_memory()
     limits = [Memory(machine.available, machine.total), *_of_cgroups(root)]
+    if sys.platform == "linux":  # ulimit -v and -d
+        process = psutil.Process()
+        used = process.memory_info()
+        for kind, size in (psutil.RLIMIT_AS, used.vms), (psutil.RLIMIT_DATA, used.data):
+            if (limit := process.rlimit(kind)[0]) != psutil.RLIM_INFINITY:
+                limits.append(Memory(limit - size, machine.total))  # each peer has its own
     return Memory(min(each.free for each in limits), min(each.total for each in limits))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import functools
 import math
+import re
 import sys
 import time
 import weakref
@@ -17,12 +18,14 @@ from torch import nn
 from ..link import Refused
 from . import budget, check, parameters
 from .absent import Absent
+from .copies import HOST
 from .plan import Plan, note_limit
 from .stack import Block, Stack
 from .store import size_text
 from .window import window
 
 TRAINING_COPIES = 4  # of a trained weight: itself, its gradient, and two in Adam
+SHORTAGE = re.compile("out of memory|(can't|Cannot) allocate memory")
 
 _stacks: weakref.WeakKeyDictionary[nn.Module, Stack] = weakref.WeakKeyDictionary()
 
@@ -141,20 +144,20 @@ def is_limited() -> bool:
     return window.reading > 0
 
 
-def may_run_short() -> bool:
-    """Report whether a model with layers is on a device whose allocator reports a shortage."""
-    return any(stack.blocks and stack.device.type != "cpu" for stack in _stacks.values())
+def has_layers() -> bool:
+    """Report whether any model has layers that could leave its device."""
+    return any(stack.blocks for stack in _stacks.values())
 
 
 def is_shortage(error: BaseException | None) -> bool:
     """Report whether an error means that a device has run out of memory."""
-    return isinstance(error, RuntimeError) and "out of memory" in str(error)
+    return isinstance(error, (RuntimeError, OSError)) and bool(SHORTAGE.search(str(error)))
 
 
 def _shrinkable() -> Iterator[Plan]:
-    """Yield the plans with resident layers that are frozen, on the devices that can run short."""
-    for device in {stack.device for stack in _stacks.values() if stack.device.type != "cpu"}:
-        plan = _plan(device)
+    """Yield the plans with resident layers that are frozen. The CPU counts only without an accelerator."""
+    devices = {stack.device for stack in _stacks.values()}
+    for plan in map(_plan, devices - {HOST} or devices):
         is_frozen = not any(slot.parameter.requires_grad for block in plan.blocks for slot in block.movable)
         if is_frozen and plan.resident and plan.least < plan.whole:
             yield plan

@@ -24,6 +24,7 @@ class Writes:
         self._copy = os.path.realpath(copy) + os.sep
         self._folder = os.path.realpath(folder) + os.sep
         self._peers = os.path.realpath(os.path.join(copy, "..", "..", "..")) + os.sep
+        self._layers = os.path.realpath(os.environ.get("STARLING_LAYER_CACHE") or folder) + os.sep
         self._noted: set[tuple[str, str]] = set()
         with open(self._folder + "folders", "rb") as file:  # the project has these, and the copy lacks them at first
             self._lacking = set(os.fsdecode(file.read()).split("\0")) - {""}
@@ -71,7 +72,8 @@ class Writes:
 
     def _is_cache(self, path: str) -> bool:
         """Report whether a path outside the copy belongs to the system or to a library."""
-        if any(part.startswith(CACHE_NAMES) for part in path.split(os.sep)):
+        is_layer = (path + os.sep).startswith(self._layers)
+        if is_layer or any(part.startswith(CACHE_NAMES) for part in path.split(os.sep)):
             return True
         if path.startswith(self._peers):
             return False

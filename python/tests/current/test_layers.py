@@ -101,7 +101,7 @@ def test_peers_have_the_same_base_whatever_their_limits(llama, tmp_path, options
 @pytest.mark.parametrize(("bits", "autocast"), [(None, False), (None, True), ("4", False)])
 def test_two_layers_are_in_memory_and_the_next_is_read_ahead(llama, tmp_path, monkeypatch, bits, autocast):
     alive, peaks, awaited = weakref.WeakSet(), [], []
-    load_one, request = copies.HostCopier.load, residency.window._request
+    load_one = copies.HostCopier.load
 
     def counted(self, recipe):
         values = load_one(self, recipe)
@@ -120,7 +120,7 @@ def test_two_layers_are_in_memory_and_the_next_is_read_ahead(llama, tmp_path, mo
         monkeypatch.setattr(residency.window, "fetch", fetch)
         train(model, steps=1)
         layer = next(residency._within(model)).blocks[0].size
-    assert request and 0 < max(peaks) <= 2 * layer
+    assert 0 < max(peaks) <= 2 * layer
     assert len(awaited) > 60 and sum(awaited) == 0
 
 
@@ -205,6 +205,24 @@ def test_unfrozen_layers_come_back(llama, tmp_path):
         return train(model)
 
     assert differing(*both(llama, tmp_path, script)) == []
+
+
+def test_a_backward_pass_that_runs_out_of_memory_is_repeated_without_its_gradients(llama, tmp_path, monkeypatch):
+    with peer(tmp_path):
+        expected, *_ = layered.fine_tune(llama, tmp_path)
+    fetch, reads = residency.window.fetch, []
+
+    def failing(layer, recipe):
+        reads.append(layer)
+        if len(reads) == 4 * 4 * 7 - 12:  # near the end of the second backward pass
+            assert torch._C._current_graph_task_id() >= 0
+            raise torch.OutOfMemoryError("out of memory")
+        return fetch(layer, recipe)
+
+    with peer(tmp_path, limit_for(llama, 2)):
+        monkeypatch.setattr(residency.window, "fetch", failing)
+        found, _, resident = layered.fine_tune(llama, tmp_path)
+    assert resident == 1 and differing(found, expected) == []
 
 
 def test_full_fine_tuning_is_refused(llama, tmp_path):

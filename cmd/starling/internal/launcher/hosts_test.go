@@ -10,7 +10,7 @@ import (
 func TestHostFile(t *testing.T) {
 	t.Parallel()
 	hosts, err := ParseHostFile("hosts", `# the lab
-gpu1 slots=2 port=5000   # as DeepSpeed writes it
+gpu1 slots=2 port=5000 memory=6GB   # as DeepSpeed writes it
 
 ada@192.0.2.7	venv="~/my env" 'dir=/scratch/a#1' address=lab.example.org slow=2.5x link=20Mbit
 "odd name" folder=/data/it"'"s`, Host{Venv: "~/env"})
@@ -18,7 +18,7 @@ ada@192.0.2.7	venv="~/my env" 'dir=/scratch/a#1' address=lab.example.org slow=2.
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]Host{
-		{Destination: "gpu1", Count: 2, Port: 5000, Venv: "~/env"},
+		{Destination: "gpu1", Count: 2, Port: 5000, Venv: "~/env", Memory: 6e9},
 		{
 			Destination: "ada@192.0.2.7", Venv: "~/my env", Dir: "/scratch/a#1", Address: "lab.example.org", Slow: 2.5,
 			Link: "20Mbit",
@@ -38,6 +38,8 @@ func TestBadHostFiles(t *testing.T) {
 		"a port=65536":             "give a number from 1 to 65535",
 		"a peers=-1":               "give a number from 1 to 256",
 		"a slow=0.5":               "give a factor from 1 to 1000",
+		"a memory=0":               "give a size above 0, such as 6GB",
+		"a memory=6":               "give a size above 0, such as 6GB",
 		"a address=b:70000":        "with :PORT",
 		"ssh -p 2222 root@a":       PortAdvice,
 		"'root@a -p 2222'":         PortAdvice,

@@ -35,13 +35,13 @@ def unrepeatable() -> Iterator[None]:
 
 def _repeating(original: Callable[..., Any], trainer: Any, model: Any, inputs: Any, *args: Any, **options: Any) -> Any:
     has_own_remedy = trainer.args.auto_find_batch_size and not residency.is_limited()
-    if not _may_repeat.get() or has_own_remedy or not residency.may_run_short():
+    if not _may_repeat.get() or has_own_remedy or not residency.has_layers():
         return original(trainer, model, inputs, *args, **options)
     while True:
         before = Before(trainer, inputs)
         try:
             return original(trainer, model, inputs, *args, **options)
-        except RuntimeError as error:
+        except (RuntimeError, OSError) as error:
             if not residency.is_shortage(error) or not before.is_restorable():
                 raise
             heap.release(error)

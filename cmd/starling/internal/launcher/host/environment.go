@@ -61,10 +61,10 @@ func (s *server) environment(script Script) (environ.List, error) {
 		env.Set(SlowVariable, strconv.FormatFloat(script.Slow, 'g', -1, 64))
 	}
 	if script.Memory > 0 {
-		env.Set(weightLimitVariable, strconv.FormatInt(script.Memory, 10))
+		env.Set(WeightLimitVariable, strconv.FormatInt(script.Memory, 10))
 	}
-	env.Set(layerCacheVariable, filepath.Join(filepath.Dir(s.place.Dir), layersDir))
-	env.Set(hostPeersVariable, strconv.Itoa(max(script.Of, 1)))
+	env.Set(LayerCacheVariable, filepath.Join(filepath.Dir(s.place.Dir), layersDir))
+	env.Set(HostPeersVariable, strconv.Itoa(max(script.Of, 1)))
 	env.DivideCores(script.Of)
 	if script.GPU != "" {
 		env.SetGPU(script.GPU)
@@ -123,9 +123,9 @@ const (
 
 // These variables are for a model of which the Python package keeps only some layers on the device.
 const (
-	weightLimitVariable = "STARLING_WEIGHT_LIMIT" // Script.Memory
-	layerCacheVariable  = "STARLING_LAYER_CACHE"  // the folder for converted layers
-	hostPeersVariable   = "STARLING_HOST_PEERS"   // Script.Of
+	WeightLimitVariable = "STARLING_WEIGHT_LIMIT" // Script.Memory
+	LayerCacheVariable  = "STARLING_LAYER_CACHE"  // the folder for converted layers
+	HostPeersVariable   = "STARLING_HOST_PEERS"   // Script.Of
 )
 
 // SlowVariable makes the Python package stretch each step by a factor.
