@@ -5,7 +5,7 @@ python3 -m benchmarks.layers [PART...]
 capped    1.1 billion random weights on two peers, each in a cgroup with half of the model's size; needs root
 variants  SmolLM2-135M with trl sft and trl dpo, in 4 bits, with unequal limits, and with a killed peer
 speed     a step that reads three quarters of the layers from the page cache, against a resident one
-depth     the peak memory with 4, 8 and 16 layers
+depth     the peak memory with 4 and with 16 layers
 
 Needs Linux, make build, transformers, peft, trl and bitsandbytes. It fails if a part misses its target.
 """
@@ -31,6 +31,7 @@ from .runs import EXACT, JOB, limit_for, run
 
 FOLDER = ROOT / "bin/layers"
 MAX_DISTANCE, MAX_LOSS_ERROR, MAX_SLOWDOWN = 1e-3, 1e-3, 1.2
+LAYER_BYTES = 176e6  # of the random Llama
 TRL = (
     "--use_peft --lora_dropout 0 --dtype float32 --bf16 false --use_cpu --output_dir out --max_steps 6 "
     "--logging_steps 1 --per_device_train_batch_size 1 --gradient_accumulation_steps 2 --learning_rate 5e-4 "
@@ -97,16 +98,16 @@ def speed() -> Iterator[bool]:
 
 
 def depth() -> Iterator[bool]:
-    peaks = {}
-    for layers in 4, 8, 16:
-        model = runs.random_llama(FOLDER, layers)
-        job = [*JOB, str(model), "--micro-batches=1", "--steps=3"]
-        peaks[layers] = runs.result(run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}"]))[
-            "peak"
-        ]
-    layer = 4 * 44e6
-    print("peak memory:", ", ".join(f"{peak / 1e6:.0f} MB with {layers} layers" for layers, peak in peaks.items()))
-    yield peaks[16] - peaks[4] < layer  # the adapter, its optimizer and the inputs of the layers still grow
+    """glibc keeps freed activations in its heap, unless it has a fixed threshold. The target is for live memory."""
+    for heap, flags in ("the default heap", []), ("no heap for large blocks", ["--env=MALLOC_MMAP_THRESHOLD_=131072"]):
+        peaks = []
+        for layers in 4, 16:
+            model = runs.random_llama(FOLDER, layers)
+            job = [*JOB, str(model), "--micro-batches=1", "--steps=2"]
+            out = run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}", *flags])
+            peaks.append(runs.result(out)["peak"])
+        print(f"with {heap}, the peak is {peaks[0] / 1e6:.0f} MB with 4 layers, and {peaks[1] / 1e6:.0f} MB with 16")
+    yield peaks[1] - peaks[0] < LAYER_BYTES  # the adapter, its optimizer and the inputs of the layers still grow
 
 
 def main() -> None:

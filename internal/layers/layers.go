@@ -2,7 +2,10 @@
 // Its script reports that as figures; see docs/reference/LAYERS.md.
 package layers
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // The names of the figures.
 const (
@@ -30,4 +33,10 @@ func From[Number ~float64](values map[string]Number) Figures {
 		Total: int(values[totalName]), Resident: int(values[residentName]),
 		Peak: int64(values[peakName]), Reading: float64(values[readingName]),
 	}
+}
+
+// WillKeepFewer reports whether the standard error of a failed script has the line that the Python package prints when
+// it has lowered the limit for the next start.
+func WillKeepFewer(stderr string) bool {
+	return strings.Contains(stderr, "ran out of memory, so the next start of this command keeps fewer layers")
 }

@@ -147,7 +147,8 @@ type Worker struct {
 	Env map[string]string `yaml:"env,omitempty"`
 	// Restarts is the maximum number of consecutive restarts of a failing script. A start that takes three new steps
 	// resets the count; without a total, it must also last a minute. A script that has never completed a step, or trains
-	// a plain loop without edits, is not restarted.
+	// a plain loop without edits, is not restarted, unless it runs out of memory in its first step and can keep fewer
+	// layers.
 	Restarts int `yaml:"restarts,omitempty" jsonschema:"minimum=0"`
 	// Speakers lists the names of the peers that may speak for the run, in order, for kind exec. The speaker alone
 	// publishes results and decides when training ends early. With a list, a script that fails after its training is not

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-ml/starling/internal/layers"
 	"github.com/starling-ml/starling/internal/notice"
 	"github.com/starling-ml/starling/internal/sequence"
 	"github.com/starling-ml/starling/internal/subprocess"
@@ -145,6 +146,9 @@ func (s *Supervisor) run() {
 		}
 		if s.listener() == nil && time.Since(began) > maxBackoff {
 			s.trained.Store(true) // assumed, since only the agent sees its steps
+		}
+		if layers.WillKeepFewer(stderr) {
+			s.trained.Store(true) // another start may succeed, although no step has
 		}
 		select {
 		case <-s.resumeKnown:

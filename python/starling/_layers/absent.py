@@ -72,6 +72,11 @@ class Absent(torch.Tensor):
         self._cell = value._cell
         self._views = ()
 
+    def set_(self, source: torch.Tensor) -> Absent:  # type: ignore[override]
+        """A parametrisation does this, and peft adapts the experts of a mixture with one."""
+        self.data = source
+        return self
+
     # These methods reach the memory of a tensor without an operation. Files are written through them.
 
     def untyped_storage(self) -> Any:
@@ -99,9 +104,9 @@ class Absent(torch.Tensor):
         """A copy of a whole layer is absent too. One of a part is resident, because peft makes those to train them."""
         layer = self._cell.layer
         if layer and id(layer.module()) in memo:
-            twin = self._like(_make(Cell(self._cell.recipe, layer), self._views, self))
+            twin = self._like(in_layer(self, layer))
         else:
-            twin = self._ordinary(_viewed(self, self._cell.recipe.read()))
+            twin = self._ordinary(resident(self))
         memo[id(self)] = twin
         vars(twin).update(copy.deepcopy(attributes(self), memo))
         return twin
@@ -125,6 +130,16 @@ def attributes(t: torch.Tensor) -> dict[str, Any]:
 def of(recipe: Recipe, layer: Layer | None = None) -> Absent:
     """Return a new tensor."""
     return _make(Cell(recipe, layer), (), torch.empty(recipe.source.shape, dtype=recipe.dtype, device="meta"))
+
+
+def in_layer(t: Absent, layer: Layer | None) -> Absent:
+    """Return a copy that is read with a layer."""
+    return _make(Cell(t._cell.recipe, layer), t._views, t)
+
+
+def layer_of(t: Absent) -> Layer | None:
+    """Return the layer with which a tensor is read."""
+    return t._cell.layer
 
 
 def as_class(t: Absent, cls: type[Absent]) -> Absent:

@@ -52,7 +52,7 @@ def of(device: torch.device) -> Memory | None:
 
 
 def of_host(root: Path = Path("/")) -> Memory:
-    """Return the memory of the host, within the limits of this process and its cgroups. The page cache counts as free."""
+    """Return the host's memory, within the limits of this process and its cgroups. The page cache counts as free."""
     import psutil  # accelerate needs it
 
     machine = psutil.virtual_memory()

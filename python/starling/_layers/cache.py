@@ -26,7 +26,7 @@ PART = "/"  # between the name of a weight and that of one of its scales
 class Cache:
     """The converted weights of one model. Each conversion has a safetensors file, which appears only when complete."""
 
-    def __init__(self, model: Any, files: list[store.File], device: torch.device, *settings: object) -> None:
+    def __init__(self, model: Any, files: list[store.File], device: torch.device, settings: list[Any]) -> None:
         """The settings are all else that determines the values."""
         self._model = model
         self._device = device

@@ -11,15 +11,17 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial
 from typing import Any
 
 import torch
 from torch import nn
 
-from .._hooks.patches import around, by_name
+from .._hooks import pretrained
+from .._hooks.patches import around
 from .._refusal import refuse
 from ..link import Refused
-from . import absent, parameters, residency, store
+from . import absent, budget, parameters, residency, store
 from .cache import Cache
 from .copies import HOST, Recipe
 from .stack import Block, Stack
@@ -30,44 +32,52 @@ _loading: ContextVar[Loading | None] = ContextVar("loading", default=None)
 
 
 def attach(module: Any) -> None:
-    """Patch transformers.modeling_utils. Before version 5, all models are loaded whole."""
-    if (core := sys.modules.get("transformers.core_model_loading")) is None:
+    """Patch transformers.modeling_utils."""
+    if not (converters := pretrained.converters()):
         return
     around(module, "_get_device_map", _choose_devices)
     around(module, "caching_allocator_warmup", _warm_up)
     around(module.PreTrainedModel, "_load_pretrained_model", _load)
     around(module.PreTrainedModel, "_apply", _apply)
-    around(core.WeightRenaming, "convert", _convert)
-    around(core.WeightConverter, "convert", _convert)
+    for converter in converters:
+        around(converter, "convert", _convert)
 
 
-def _obstacle(quantizer: Any, devices: set[Any]) -> str:
+def _obstacle(quantizer: Any) -> str:
     """Return why no layer of a model can be absent, or an empty string."""
     method = getattr(getattr(quantizer, "quantization_config", None), "quant_method", "bitsandbytes")
     if "unsloth" in sys.modules:
         return "Unsloth replaces the code of its layers"
     if method != "bitsandbytes":
         return f"it is quantised with {getattr(method, 'value', method)}, and not with bitsandbytes"
+    return ""
+
+
+def _spread(places: set[Any]) -> str:
+    """Return why a model is not on one device, or an empty string. Its script then manages the memory."""
     if int(os.environ.get("WORLD_SIZE") or 1) > 1 or os.environ.get("ACCELERATE_USE_DEEPSPEED") == "true":
         return "it trains in a process group"
-    if len(devices) > 1 or "disk" in devices:
-        return "its device_map has several places"
-    return ""
+    return "its device_map has several places" if len(places) > 1 or "disk" in places else ""
 
 
 def _device(name: Any) -> torch.device:
     return torch.empty(0, device=name).device
 
 
+def _only_device() -> torch.device | None:
+    """Return the only accelerator, the CPU if there is none, or None."""
+    if not hasattr(torch, "accelerator"):  # before PyTorch 2.6
+        return None
+    count = torch.accelerator.device_count() if torch.accelerator.is_available() else 0
+    return None if count > 1 else _device(torch.accelerator.current_accelerator() if count else HOST)
+
+
 def _choose_devices(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
-    """Keep device_map="auto" from offloading a model that the only device can read, which trains faster."""
-    call = by_name(original, args, options)
-    accelerator = torch.accelerator.current_accelerator() if torch.accelerator.is_available() else None
-    is_open = isinstance(call["device_map"], str) and not call["max_memory"]
-    if is_open and (accelerator is None or torch.accelerator.device_count() == 1):
-        device = _device(accelerator or HOST)
-        stack = Stack(call["model"], device, _obstacle(call["hf_quantizer"], {device}))
-        if residency.absent_with(stack, device):
+    """Keep device_map="auto" from offloading a model whose layers the only device can read."""
+    placing = pretrained.placing_of(original, args, options)
+    if placing and not _spread(set()) and not _obstacle(placing.quantizer) and (device := _only_device()):
+        stack = Stack(placing.model, device)
+        if stack.blocks and residency.absent_with(stack, device):
             return {"": "cpu" if device == HOST else device}
     return original(*args, **options)
 
@@ -87,39 +97,35 @@ def _apply(original: Callable[..., Any], model: Any, function: Callable[..., Any
 
 
 def _load(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
-    call = by_name(original, args, options)
-    model, files, config = call["model"], call["checkpoint_files"], call["load_config"]
-    is_base = files and call["state_dict"] is None and not getattr(model, "_hf_peft_config_loaded", False)
-    if not is_base or any(not p.is_meta for p in model.parameters()):  # as under DeepSpeed's stage 3
+    load = pretrained.load_of(original, args, options)
+    spread = _spread(load.places) if load else ""
+    if load is None or load.places == {"meta"} or spread and not budget.given():
         return original(*args, **options)
-    places = set((config.device_map or {"": "cpu"}).values())
-    device = _device(next(iter(places))) if len(places) == 1 and "disk" not in places else HOST
-    stack = Stack(model, device, _obstacle(config.hf_quantizer, places))
+    device = HOST if spread else _device(*load.places)
+    stack = Stack(load.model, device, spread or _obstacle(load.quantizer))
     try:
-        if device.type == "meta" or not (blocks := residency.admit(model, stack)):
+        if not (blocks := residency.admit(load.model, stack)):
             return original(*args, **options)
-        loading = Loading(model, stack, blocks, files, config)
+        loading = Loading(load, device, blocks)
         with loading.running():
-            return original(**{**call, "state_dict": loading.tensors()})
+            return load.run(loading.tensors())
     except Refused as error:
         refuse(str(error))
 
 
-def _convert(original: Callable[..., Any], mapping: Any, name: str, **options: Any) -> Any:
-    if (loading := _loading.get()) is None:
-        return original(mapping, name, **options)
-    return loading.convert(mapping, name, lambda: original(mapping, name, **options))
+def _convert(original: Callable[..., Any], conversion: Any, *args: Any, **options: Any) -> Any:
+    run = partial(original, conversion, *args, **options)
+    loading = _loading.get()
+    return loading.convert(conversion, args[0], run) if loading else run()
 
 
 class Loading:
     """One call of from_pretrained."""
 
-    def __init__(self, model: Any, stack: Stack, blocks: list[Block], paths: list[str], config: Any) -> None:
+    def __init__(self, load: pretrained.Load, device: torch.device, blocks: list[Block]) -> None:
         self._blocks = {slot.name: block for block in blocks for slot in block.slots}  # of the absent weights
-        self._files = [store.File(path) for path in paths]
-        mappings = [(each.source_patterns, each.target_patterns) for each in config.weight_mapping or ()]
-        quantization = config.hf_quantizer.quantization_config.to_dict() if config.hf_quantizer else None
-        self._cache = Cache(model, self._files, stack.device, config.dtype, config.dtype_plan, quantization, mappings)
+        self._files = [store.File(path) for path in load.files]
+        self._cache = Cache(load.model, self._files, device, load.settings)
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -143,18 +149,17 @@ class Loading:
             return None
         return {name: absent.of(Recipe(extent, HOST)) for each in found for name, extent in each.items()}
 
-    def convert(self, mapping: Any, name: str, run: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    def convert(self, conversion: Any, name: str, run: Callable[[], dict[str, Any]]) -> dict[str, Any]:
         """Return the weights of one conversion, by their names."""
         block = self._blocks.get(name)
         if block is not None and self._cache.has(name):
             return self._cache.get(name, block)
-        inputs = mapping.materialize_tensors()
-        only_renames = not hasattr(mapping, "operations") and mapping.quantization_operation is None
-        stays_in_file = only_renames and all(isinstance(t, absent.Absent) for each in inputs.values() for t in each)
-        if block is not None and stays_in_file:
-            mapping.collected_tensors = inputs
+        inputs = pretrained.inputs_of(conversion)
+        is_in_file = all(isinstance(t, absent.Absent) for each in inputs.values() for t in each)
+        if block is not None and is_in_file and pretrained.only_renames(conversion):
             return {target: _parameter(t, block) for target, t in _single(run()).items()}
-        mapping.collected_tensors = {key: list(map(absent.resident, each)) for key, each in inputs.items()}
+        for tensors in inputs.values():
+            tensors[:] = map(absent.resident, tensors)
         weights = run()
         if block is None or not weights.keys() <= self._blocks.keys():
             return weights
@@ -170,4 +175,4 @@ def _single(weights: dict[str, Any]) -> dict[str, Any]:
 
 def _parameter(t: absent.Absent, block: Block) -> Any:
     pattern = nn.Parameter(torch.empty(0, device=HOST), requires_grad=t.is_floating_point())
-    return parameters.like(pattern, absent.of(t._cell.recipe, block))
+    return parameters.like(pattern, absent.in_layer(t, block))

@@ -40,7 +40,7 @@ def like(p: torch.Tensor, values: torch.Tensor) -> Any:
     if isinstance(values, Absent):
         new: Any = absent.as_class(values, _absent_class(kind))
     else:
-        new = torch.Tensor._make_subclass(kind, values)
+        new = torch.Tensor._make_subclass(kind, values.data)
     vars(new).update(absent.attributes(p))
     if getattr(new, "CB", None) is not None:  # 8 bits, until the first call
         new.CB = new.data
@@ -117,4 +117,4 @@ def _on_replacement(owner: nn.Module, name: str, p: torch.Tensor) -> None:
     """Keep a frozen weight absent when it is replaced, as peft does with each quantised one that it merges."""
     old = owner._parameters.get(name)
     if isinstance(old, Absent) and not (isinstance(p, Absent) or p.requires_grad or p.is_meta) and is_supported(p):
-        convert(owner, p, functools.partial(spilled, old._cell.layer))
+        convert(owner, p, functools.partial(spilled, absent.layer_of(old)))

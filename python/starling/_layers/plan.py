@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import zlib
 from contextlib import suppress
 from pathlib import Path
 
@@ -21,6 +22,8 @@ WHOLE_SHARE = 7 / 8
 WEIGHT_SHARE = 0.6
 # After running out of memory, a peer keeps this share of its resident layers.
 SHRINK = 3 / 4
+
+_START = os.getcwd()  # it differs between the peers of a host
 
 
 class Plan:
@@ -51,7 +54,7 @@ class Plan:
         """Return the bytes that the weights may take, or end the script. held are those on the device already."""
         limit = budget.given() or self._automatic(held)
         if limit < self.least:
-            refuse(self._shortage(limit))
+            refuse(self.shortage(limit))
         return max(min(limit, noted_limit(self.device)), self.least)
 
     def shrunk(self) -> float:
@@ -70,7 +73,8 @@ class Plan:
             return available
         return max(own * WEIGHT_SHARE, self.least)
 
-    def _shortage(self, limit: float) -> str:
+    def shortage(self, limit: float) -> str:
+        """Explain that a limit is below self.least."""
         has = f"--memory is {size_text(limit)}" if budget.given() else f"{self.device} has {size_text(limit)} free"
         remedy = f"give this peer at least {size_text(self.least)}, and more for activations"
         if budget.given():
@@ -81,9 +85,9 @@ class Plan:
 
 
 def _note(device: torch.device) -> Path:
-    """Return the file in which a process that has run out of memory leaves a limit for the next one of its run."""
-    words = (os.environ.get(name, "") for name in ("STARLING_SEED", "STARLING_GPU"))
-    return store.folder() / "-".join(("limit", *words, device.type))
+    """Return the file in which a process that has run out of memory leaves a limit for the next one."""
+    words = [os.environ.get("STARLING_ATTACH"), os.environ.get("STARLING_GPU"), device.type, _START]
+    return store.folder() / f"limit-{zlib.crc32(repr(words).encode()):08x}"
 
 
 def noted_limit(device: torch.device) -> float:

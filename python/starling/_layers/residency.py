@@ -15,7 +15,7 @@ from contextlib import suppress
 import torch
 from torch import nn
 
-from ..link import Refused
+from .._refusal import refuse
 from . import budget, check, parameters
 from .absent import Absent
 from .copies import HOST
@@ -41,12 +41,20 @@ def _held(device: torch.device) -> int:
     return sum(stack.fixed for stack in stacks) + sum(resident)
 
 
+def _available(device: torch.device) -> float:
+    """Return the bytes that weights could take at most."""
+    memory = budget.of(device)
+    return budget.given() or (memory.free + _held(device) if memory else math.inf)
+
+
 def absent_with(stack: Stack, device: torch.device) -> list[Block]:
     """Return the layers of all models that must be absent if one comes to a device."""
     plan = _plan(device, stack)
-    if stack.obstacle and not budget.given():  # it gets its chance, as without Starling
-        return []
-    return plan.absent_under(plan.limit(_held(device)))
+    if not stack.obstacle or budget.given():
+        return plan.absent_under(plan.limit(_held(device)))
+    if plan.least > (available := _available(device)):  # it still gets its chance, as without Starling
+        print(f"starling: {plan.shortage(available)}", file=sys.stderr)
+    return []
 
 
 def admit(model: nn.Module, stack: Stack) -> list[Block]:
@@ -88,19 +96,17 @@ def prepare(module: nn.Module) -> None:
                 slot.restore()
     for name, p in module.named_parameters():
         if isinstance(p, Absent) and p.requires_grad:
-            raise Refused("model", f'"{name}" is trained, but it is not on its device: freeze it, or give more memory')
+            refuse(f'"{name}" is trained, but it is not on its device: freeze it, or give more memory')
 
 
 def _make_room_to_train(stack: Stack, trained: int) -> None:
     plan = _plan(stack.device)
-    memory = budget.of(stack.device)
-    available = budget.given() or (memory.free + _held(stack.device) if memory else math.inf)
+    available = _available(stack.device)
     if plan.least + trained > available:  # with their gradients
-        raise Refused(
-            "model",
+        refuse(
             f"{stack.name} does not fit in {size_text(available)}, and only frozen layers can be read when they are "
             f"needed: add an adapter such as LoRA, or give this peer about "
-            f"{size_text(plan.least + (TRAINING_COPIES - 1) * trained)} to train them",
+            f"{size_text(plan.least + (TRAINING_COPIES - 1) * trained)} to train them"
         )
     _evict(plan, plan.limit(_held(stack.device)))
 
@@ -123,10 +129,9 @@ def join(module: nn.Module, base: Collection[torch.Tensor]) -> Meter | None:
 def _check_limit(module: nn.Module, limit: int) -> None:
     frozen = sum(parameters.size(p) for p in module.parameters() if not p.requires_grad and not isinstance(p, Absent))
     if frozen > limit:
-        raise Refused(
-            "model",
+        refuse(
             f"--memory is {size_text(limit)}, but no layers were found that can leave the device, which needs "
-            f"from_pretrained of transformers 5: give this peer --memory {size_text(frozen)} or more",
+            f"from_pretrained of transformers 5.1 or later: give this peer --memory {size_text(frozen)} or more"
         )
 
 
@@ -187,7 +192,8 @@ def _note_shortage() -> None:
     for plan in _shrinkable() if is_shortage(getattr(sys, "last_value", None)) else ():
         with suppress(OSError):
             note_limit(plan.device, min(plan.least + plan.resident / 2, plan.whole - 1))
-            print(f"starling: {plan.device} ran out of memory: the next start keeps fewer layers", file=sys.stderr)
+            line = "ran out of memory, so the next start of this command keeps fewer layers"  # the agent looks for it
+            print(f"starling: {plan.device} {line}", file=sys.stderr)
 
 
 class Meter:

@@ -65,7 +65,12 @@ def test_a_script_gets_the_bits_of_a_whole_model(tmp_path, kind, options, checkp
 
 @pytest.mark.parametrize(
     "options",
-    [{"use_dora": True}, {"init_lora_weights": "pissa"}, {"modules_to_save": ["layers.0.mlp.up_proj"]}],
+    [
+        {"use_dora": True},
+        {"init_lora_weights": "pissa"},
+        {"modules_to_save": ["layers.0.mlp.up_proj"]},
+        {"target_parameters": ["up_proj.weight"]},
+    ],
     ids=str,
 )
 def test_adapters_that_read_or_change_the_base(llama, tmp_path, options):
@@ -73,6 +78,18 @@ def test_adapters_that_read_or_change_the_base(llama, tmp_path, options):
         config = peft.LoraConfig(r=4, target_modules=["q_proj", "v_proj"], **options)
         torch.manual_seed(1)
         return layered.everything(peft.get_peft_model(model, config), folder)
+
+    assert differing(*both(llama, tmp_path, script)) == []
+
+
+def test_writes_reach_the_views_of_a_weight_but_not_its_copies(llama, tmp_path):
+    def script(model, _):
+        copied = {name: t.double() for name, t in model.state_dict().items()}
+        for t in model.state_dict().values():
+            t[:3].mul_(2)
+        with torch.no_grad():
+            torch._foreach_add_(list(model.half().float().parameters()), 0.01)
+        return {**copied, "logits": model(input_ids=layered.IDS).logits}
 
     assert differing(*both(llama, tmp_path, script)) == []
 
@@ -227,7 +244,7 @@ def test_a_backward_pass_that_runs_out_of_memory_is_repeated_without_its_gradien
 
 def test_full_fine_tuning_is_refused(llama, tmp_path):
     needs = r"does not fit in 541kB, and only frozen layers .* add an adapter .* about 4MB to train them"
-    with peer(tmp_path, 541_000), pytest.raises(Refused, match=needs):
+    with peer(tmp_path, 541_000), pytest.raises(SystemExit, match=needs):
         starling.pytorch.Module(load(llama))
 
 
@@ -246,9 +263,17 @@ def test_unsloth_is_refused(llama, tmp_path, monkeypatch):
         load(llama)
 
 
+def test_without_a_limit_such_a_model_gets_a_line_and_its_chance(llama, tmp_path, monkeypatch, capsys):
+    monkeypatch.setitem(sys.modules, "unsloth", sys)
+    monkeypatch.setattr(budget, "of", lambda _: budget.Memory(600_000, 600_000))
+    with peer(tmp_path):
+        assert not any(isinstance(p, Absent) for p in load(llama).parameters())
+    assert "cpu has 600kB free, but all weights of LlamaForCausalLM must stay" in capsys.readouterr().err
+
+
 def test_a_model_without_known_layers_is_refused(tmp_path):
     model = adapt(transformers.AutoModelForCausalLM.from_config(layered.CONFIGS["llama"]()))
-    with peer(tmp_path, 600_000), pytest.raises(Refused, match=r"no layers were found .* --memory 1\.1MB or more"):
+    with peer(tmp_path, 600_000), pytest.raises(SystemExit, match=r"no layers were found .* --memory 1\.1MB or more"):
         starling.pytorch.Module(model)
 
 

@@ -34,14 +34,20 @@ def empty_device(monkeypatch):
 
 @pytest.mark.parametrize(
     ("options", "has_room", "streams"),
-    [({"device_map": GPU}, True, True), ({"device_map": GPU}, False, True), ({}, True, True), ({}, True, False)],
+    [
+        ({"device_map": GPU}, True, True),
+        ({"device_map": GPU}, False, True),
+        ({"device_map": GPU, "bits": "4"}, True, True),
+        ({}, True, True),
+        ({}, True, False),
+    ],
 )
 def test_a_script_gets_the_bits_of_a_whole_model(llama, tmp_path, monkeypatch, options, has_room, streams):
     monkeypatch.setattr(budget, "host_has_room", lambda _: has_room)
     if not streams:
         monkeypatch.setattr("starling._layers.window.copier", lambda _: copies.Copier())
     results = []
-    for limit in None, limit_for(llama, 1):
+    for limit in None, limit_for(llama, 1, **options):
         with peer(tmp_path, limit), device.allocating() as allocator:
             model = adapt(load(llama, **options)).to(GPU)
             assert resident_layers(model) == (1 if limit else 6)
