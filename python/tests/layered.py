@@ -47,7 +47,7 @@ def create(folder, kind="llama", dtype=torch.bfloat16):
 def peer(folder, limit=None):
     """Give this process the state of a new peer. A limit is in bytes."""
     attach()
-    with pytest.MonkeyPatch.context() as patch:
+    with pytest.MonkeyPatch.context() as patch, torch.compiler.set_stance("force_eager"):  # for bitsandbytes
         patch.setattr(residency, "_stacks", weakref.WeakKeyDictionary())
         patch.setattr(residency.window, "reading", 0)
         patch.setenv("STARLING_LAYER_CACHE", os.fspath(folder / "cache"))

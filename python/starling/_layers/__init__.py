@@ -5,5 +5,5 @@ docs/reference/LAYERS.md describes the behaviour. The modules build on one anoth
 - store has the values of absent weights, copies brings them to a device, and window holds two layers there.
 - absent is a tensor with such values, and parameters puts it into a module.
 - stack lists the layers of a model, budget measures memory, plan chooses the absent layers, and residency applies it.
-- cache keeps converted layers, loading patches transformers, and check compares a layer with a resident copy.
+- cache keeps converted layers, loading and kernels patch libraries, and check compares a layer with a resident copy.
 """

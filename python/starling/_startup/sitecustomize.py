@@ -34,6 +34,7 @@ PATCHES = {
         "_frameworks.huggingface.auto.restrict",
         "_frameworks.huggingface.loggers.restrict",
     ],
+    "axolotl.kernels.quantize": ["_layers.kernels.axolotl"],
     "lightning.pytorch": _LIGHTNING,
     "pytorch_lightning": _LIGHTNING,
     "lightning.pytorch.cli": ["_frameworks.lightning.auto.restrict_cli"],

@@ -1,6 +1,7 @@
 """Absent layers on the software device: the order of copies and kernels, moving a model, and running out of memory."""
 
 import gc
+from types import SimpleNamespace
 
 import device
 import pytest
@@ -10,7 +11,8 @@ pytest.importorskip("transformers")
 
 import layered
 from layered import adapt, create, differing, limit_for, load, peer, resident_layers, train
-from starling._layers import budget, copies, plan, residency
+from starling._layers import budget, copies, kernels, plan, residency
+from starling.link import Refused
 
 pytestmark = [
     pytest.mark.skipif(not device.AVAILABLE, reason=device.UNAVAILABLE),
@@ -28,6 +30,9 @@ def llama(tmp_path_factory):
 @pytest.fixture(autouse=True)
 def empty_device(monkeypatch):
     monkeypatch.setenv("USE_HUB_KERNELS", "0")  # that library knows only the real backends
+    for name in "Stream", "Event", "stream", "current_stream":  # importing device_group replaces them
+        monkeypatch.delitem(vars(device.backend), name, raising=False)
+    copies.copier.cache_clear()
     residency.window.clear()
     gc.collect()
 
@@ -81,6 +86,16 @@ def test_free_memory_sets_the_limit_and_the_model_is_never_whole(llama, tmp_path
             model(input_ids=layered.IDS[:1, :2].to(GPU))
         assert resident_layers(model) == 1
     assert allocator.peak < limit + LAYER
+
+
+def test_only_a_known_kernel_gets_the_address_of_an_absent_weight(llama, tmp_path):
+    library = SimpleNamespace(_ctypes_nf4_dequant=lambda weight: weight.data_ptr() and weight.cpu())
+    with peer(tmp_path, limit_for(llama, 0)):
+        weight = load(llama, device_map=GPU).model.layers[0].mlp.up_proj.weight.detach().t()
+    with pytest.raises(Refused, match="a kernel from outside PyTorch .*: train without that kernel"):
+        library._ctypes_nf4_dequant(weight)
+    kernels.axolotl(library)
+    assert torch.equal(library._ctypes_nf4_dequant(weight), weight.cpu())
 
 
 def test_a_device_below_two_layers_is_refused(llama, tmp_path):
