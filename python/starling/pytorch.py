@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import atexit
 import io
 import logging
 import pickle
 import re
-import sys
-import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
@@ -40,6 +37,7 @@ from ._torch import (
     sketches,
 )
 from ._torch.names import entry
+from ._torch.optimizers import leave  # a released name
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_keras_state, is_plain, is_statistic
 from ._torch.structure import Structure, attributes
 from .link import Link, Refused
@@ -77,7 +75,6 @@ def wrap(
     optimizers.check(optimizer, model)
     mesh = join(model, policies, facts, parameters, socket, samples=samples, optimizer=optimizer)
     optimizers.bind(optimizer, mesh)
-    atexit.register(_leave_at_exit, weakref.ref(mesh))
     return optimizer
 
 
@@ -126,24 +123,6 @@ def open_apart(mesh: Mesh) -> Mesh:
     loaders.separate(mesh)
     mesh.session.steps_read = False  # joining has read it
     return mesh
-
-
-def leave(mesh: Mesh) -> None:
-    """Say goodbye at the end of a script."""
-    error = getattr(sys, "last_value", None)
-    if mesh.idle and error is None and not mesh.session.clock.skipped:
-        log.warning(
-            "no step of this script has reached Starling: it has trained none, or with another optimizer than that "
-            "which starling.wrap got"
-        )
-    mesh.close(error)
-
-
-def _leave_at_exit(reference: Callable[[], Mesh | None]) -> None:
-    """Leave if the mesh still exists. A strong reference would keep every model and optimizer of the script alive."""
-    mesh = reference()
-    if mesh is not None:
-        leave(mesh)
 
 
 def mesh_of(model: Module, parameters: str = "", socket: str = "") -> Mesh:

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import atexit
 import logging
+import sys
+import weakref
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -37,12 +41,31 @@ def check(optimizer: Any, model: Any) -> None:
 
 
 def bind(optimizer: Any, mesh: Mesh) -> None:
-    """Make optimizer.step report to the mesh."""
+    """Make optimizer.step report to the mesh, which the script then leaves at its end."""
     eager = torch.compiler.disable if hasattr(torch, "compiler") else lambda f: f
     with wrappers.unwrapped(optimizer) as inner:
         if "mesh" not in vars(inner):
             step.replace(inner, eager(_may_step), eager(_report))
         vars(inner)["mesh"] = mesh
+    atexit.register(_leave_at_exit, weakref.ref(mesh))
+
+
+def leave(mesh: Mesh) -> None:
+    """Say goodbye at the end of a script."""
+    error = getattr(sys, "last_value", None)
+    if mesh.idle and error is None and not mesh.session.clock.skipped:
+        log.warning(
+            "no step of this script has reached Starling: it has trained none, or with another optimizer than that "
+            "which starling.wrap got"
+        )
+    mesh.close(error)
+
+
+def _leave_at_exit(reference: Callable[[], Mesh | None]) -> None:
+    """Leave if the mesh still exists. A strong reference would keep every model and optimizer of the script alive."""
+    mesh = reference()
+    if mesh is not None:
+        leave(mesh)
 
 
 def _may_step(optimizer: Any) -> bool:
