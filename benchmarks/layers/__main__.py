@@ -99,7 +99,11 @@ def speed() -> Iterator[bool]:
 
 def depth() -> Iterator[bool]:
     """glibc keeps freed activations in its heap, unless it has a fixed threshold. The target is for live memory."""
-    for heap, flags in ("the default heap", []), ("no heap for large blocks", ["--env=MALLOC_MMAP_THRESHOLD_=131072"]):
+    heaps: dict[str, list[str]] = {
+        "the default heap": [],
+        "no heap for large blocks": ["--env=MALLOC_MMAP_THRESHOLD_=131072"],
+    }
+    for heap, flags in heaps.items():
         peaks = []
         for layers in 4, 16:
             model = runs.random_llama(FOLDER, layers)

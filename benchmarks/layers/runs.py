@@ -35,7 +35,8 @@ def random_llama(folder: Path, layers: int) -> Path:
 
 def limit_for(model: Path, resident: int) -> str:
     """Return the value of --memory under which a Llama in float32 has some resident layers."""
-    with torch.device("meta"):
+    meta: Any = torch.device("meta")
+    with meta:
         empty = transformers.AutoModelForCausalLM.from_config(transformers.AutoConfig.from_pretrained(model))
     layers = empty.model.layers
     layer = sum(p.numel() for p in layers[0].parameters() if p.dim() > 1)
@@ -85,7 +86,7 @@ def distance(out: Any, lone: Any) -> float:
 
 
 def _length(tensors: list[torch.Tensor]) -> float:
-    return float(torch.cat([t.flatten() for t in tensors]).double().norm())
+    return float(torch.cat([t.flatten() for t in tensors]).double().square().sum().sqrt())
 
 
 def drop_from_cache(model: Path) -> None:

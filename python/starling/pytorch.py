@@ -19,7 +19,7 @@ from ._agent.stream import Stream
 from ._data import loaders
 from ._devices import streams
 from ._devices.transfers import Transfers, is_queued
-from ._layers import residency
+from ._layers import joining
 from ._layers.absent import Absent
 from ._torch import (
     advice,
@@ -169,7 +169,7 @@ class Module(Model):
         wrapped_names: bool = False,
     ) -> None:
         ranks.check(module)
-        residency.prepare(module)
+        joining.prepare(module)
         self.tensors = []
         self._module = module
         unwrap = names.as_released if wrapped_names else names.unwrapped
@@ -199,7 +199,7 @@ class Module(Model):
         listed = {t.name for t in found}
         others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
         check_policies(policies, found + [Tensor(name, (), "", "") for name in others if name not in listed])
-        self._meter = residency.join(module, [self._frozen[name] for name in (*self._versions, *self._ignored)])
+        self._meter = joining.join(module, [self._frozen[name] for name in (*self._versions, *self._ignored)])
         if not self._versions:
             self.base = {}
         tensors = [self._tensor(i) for i in range(len(self.tensors))]

@@ -11,7 +11,7 @@ import pytest
 import safetensors.torch
 import torch
 import transformers
-from starling._frameworks.huggingface import shortage
+from starling._frameworks.huggingface import repeating
 from starling._layers import loading, plan, residency, stack
 from transformers import modeling_utils
 
@@ -33,7 +33,7 @@ IDS = torch.arange(32).view(2, 16) * 7 % 96
 @functools.cache
 def attach():
     loading.attach(modeling_utils)
-    shortage.attach(transformers)
+    repeating.attach(transformers)
 
 
 def create(folder, kind="llama", dtype=torch.bfloat16):
@@ -49,7 +49,6 @@ def peer(folder, limit=None):
     attach()
     with pytest.MonkeyPatch.context() as patch, torch.compiler.set_stance("force_eager"):  # for bitsandbytes
         patch.setattr(residency, "_stacks", weakref.WeakKeyDictionary())
-        patch.setattr(residency.window, "reading", 0)
         patch.setenv("STARLING_LAYER_CACHE", os.fspath(folder / "cache"))
         patch.setenv("STARLING_WEIGHT_LIMIT", str(limit or ""))
         yield
@@ -74,7 +73,7 @@ def limit_for(path, resident, **options):
 
 
 def resident_layers(model):
-    return sum(not block.is_absent for each in residency._within(model) for block in each.blocks)
+    return sum(not block.is_absent for each in residency.within(model) for block in each.blocks)
 
 
 def adapt(model, **options):

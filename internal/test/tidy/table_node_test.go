@@ -34,7 +34,9 @@ var nodeRules = map[string]importRule{
 		why: "built-in models, Go trainers and scripts share one description",
 	},
 	"node/internal/script": {
-		may: []string{"internal/notice", "node/config", "train/remote", "internal/subprocess", "internal/sequence"},
+		may: []string{
+			"internal/notice", "node/config", "train/remote", "internal/subprocess", "internal/sequence", "internal/layers",
+		},
 		why: "supervising a process is independent of what it trains",
 	},
 	"node/internal/sums": {
@@ -74,7 +76,7 @@ var nodeRules = map[string]importRule{
 			"internal/notice", "internal/batches/summing", "internal/batches/gradient", "internal/batches/audit",
 			"consensus", "gossip", "observe", "train", "train/task", "settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
-			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol",
+			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol", "internal/layers",
 		},
 		why: "console output observes a run and cannot change it",
 	},
@@ -83,7 +85,7 @@ var nodeRules = map[string]importRule{
 			"internal/notice", "internal/sequence", "internal/environ", "internal/batches/summing", "internal/floats",
 			"internal/batches/gradient",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
-			"observe/dashboard", "consensus/protocol",
+			"observe/dashboard", "consensus/protocol", "internal/layers",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",
 		},
 		others: []string{"go.uber.org/zap"},

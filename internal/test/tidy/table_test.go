@@ -108,7 +108,7 @@ var baseRules = map[string]importRule{
 		why:    "logs and metrics must not be able to change a run",
 	},
 	"observe/dashboard": {
-		may: []string{"observe", "internal/warning"},
+		may: []string{"observe", "internal/warning", "internal/layers"},
 		why: "agents and testnets show the same page, which knows neither",
 	},
 	"internal/test/e2e": {
@@ -134,6 +134,7 @@ var baseRules = map[string]importRule{
 		may: []string{"observe"},
 		why: "commands and the launcher find a running agent alike",
 	},
+	"internal/layers":       {why: "the console, the dashboard and the supervisor read the same reports of a script"},
 	"internal/notice":       {why: "every part of an agent may report to the launcher"},
 	"internal/build":        {why: "every package that writes a file records the version"},
 	"internal/test/compat":  {why: "it has only tests, which compare the program with the released version"},

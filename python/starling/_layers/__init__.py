@@ -4,6 +4,7 @@ docs/reference/LAYERS.md describes the behaviour. The modules build on one anoth
 
 - store has the values of absent weights, copies brings them to a device, and window holds two layers there.
 - absent is a tensor with such values, and parameters puts it into a module.
-- stack lists the layers of a model, budget measures memory, plan chooses the absent layers, and residency applies it.
-- cache keeps converted layers, loading and kernels patch libraries, and check compares a layer with a resident copy.
+- stack lists a model's layers, budget measures memory, plan chooses the absent layers, and residency applies that.
+- loading and kernels patch libraries, and cache keeps converted layers.
+- joining prepares a module for its mesh, check compares one layer then, and shortage reacts to a lack of memory.
 """

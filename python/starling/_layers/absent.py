@@ -18,7 +18,8 @@ from . import store
 from .copies import HOST, Recipe
 from .window import Layer, window
 
-aten = torch.ops.aten
+_TORCH: Any = torch  # the stubs of old versions lack what this module needs
+aten = _TORCH.ops.aten
 View = Callable[[torch.Tensor], torch.Tensor]
 
 
@@ -53,13 +54,13 @@ class Absent(torch.Tensor):
     _cell: Cell
     _views: tuple[View, ...]
 
-    __torch_function__ = torch._C._disabled_torch_function_impl  # type: ignore[assignment]
+    __torch_function__ = torch._C._disabled_torch_function_impl
 
     @classmethod
-    def __torch_dispatch__(cls, op: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:  # type: ignore[override]
+    def __torch_dispatch__(cls, op: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         return _uncompiled()(op, args, kwargs or {})
 
-    @property  # type: ignore[override]
+    @property
     def data(self) -> torch.Tensor:
         return _make(self._cell, self._views, self)
 
@@ -80,7 +81,7 @@ class Absent(torch.Tensor):
     # These methods reach the memory of a tensor without an operation. Files are written through them.
 
     def untyped_storage(self) -> Any:
-        return self._cell.mapped().untyped_storage()
+        return _TORCH.Tensor.untyped_storage(self._cell.mapped())
 
     def data_ptr(self) -> int:
         if self.device != HOST:
@@ -98,7 +99,8 @@ class Absent(torch.Tensor):
         return repr(resolved(self))
 
     def __reduce_ex__(self, protocol: Any) -> Any:
-        return self._ordinary(self._on_host()).__reduce_ex__(protocol)
+        ordinary: Any = self._ordinary(self._on_host())
+        return ordinary.__reduce_ex__(protocol)
 
     def __deepcopy__(self, memo: dict[int, Any]) -> torch.Tensor:
         """A copy of a whole layer is absent too. One of a part is resident, because peft makes those to train them."""
@@ -164,8 +166,8 @@ def address(t: torch.Tensor) -> object:
 
 def _make(cell: Cell, views: tuple[View, ...], like: torch.Tensor, cls: type[Absent] = Absent) -> Absent:
     geometry = {"strides": like.stride(), "storage_offset": like.storage_offset(), "dtype": like.dtype}
-    with torch.inference_mode(False):  # a view shares the version counter of its base
-        t: Absent = torch.Tensor._make_wrapper_subclass(cls, like.shape, device=cell.recipe.device, **geometry)  # type: ignore[arg-type]
+    with _TORCH.inference_mode(False):  # a view shares the version counter of its base
+        t: Absent = _TORCH.Tensor._make_wrapper_subclass(cls, like.shape, device=cell.recipe.device, **geometry)
     t._cell = cell
     t._views = views
     return t
@@ -179,7 +181,7 @@ def _viewed(t: Absent, base: torch.Tensor) -> torch.Tensor:
 
 @functools.cache
 def _uncompiled() -> Callable[..., Any]:
-    return torch.compiler.disable(_run)  # type: ignore[no-any-return]
+    return _TORCH.compiler.disable(_run)  # type: ignore[no-any-return]
 
 
 def _run(op: Any, args: Any, options: dict[str, Any]) -> Any:
@@ -242,7 +244,7 @@ def _written(op: Any, args: Any, options: dict[str, Any]) -> Iterator[Absent]:
 
 
 def _write(op: Any, args: Any, options: dict[str, Any], cells: set[Cell]) -> Any:
-    if torch.Tag.inplace_view in op.tags:
+    if _TORCH.Tag.inplace_view in op.tags:
         raise Refused("model", f"{op} changes the shape of a weight that is not on the device: assign a new weight")
     bases = {cell: cell.recipe.read() for cell in cells}
     originals: dict[int, tuple[torch.Tensor, Absent]] = {}

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import torch
 
@@ -38,16 +38,15 @@ def users(device: torch.device) -> int:
 
 def of(device: torch.device) -> Memory | None:
     """Return the memory of a device, or None if it does not tell. What PyTorch has cached counts as free."""
-    backend = getattr(torch, device.type, None)
+    backend: Any = getattr(torch, device.type, None)
     with suppress(ImportError, AttributeError, RuntimeError):
         if device.type == "cpu":
             return of_host()
         if device.type == "mps":
-            total = torch.mps.recommended_max_memory()
-            return Memory(total - torch.mps.current_allocated_memory(), total)
-        if backend is not None:
-            free, total = backend.mem_get_info(device)
-            return Memory(free + backend.memory_reserved(device) - backend.memory_allocated(device), total)
+            total = backend.recommended_max_memory()
+            return Memory(total - backend.current_allocated_memory(), total)
+        free, total = backend.mem_get_info(device)
+        return Memory(free + backend.memory_reserved(device) - backend.memory_allocated(device), total)
     return None
 
 
@@ -90,10 +89,11 @@ def host_has_room(size: int) -> bool:
 
 def peak(device: torch.device) -> int:
     """Return the most memory that this process has had on a device. An Apple GPU tells only the current value."""
+    backend: Any = getattr(torch, device.type, None)
     if device.type == "mps":
-        return torch.mps.driver_allocated_memory()
-    if measure := getattr(getattr(torch, device.type, None), "max_memory_allocated", None):
-        return int(measure(device))
+        return int(backend.driver_allocated_memory())
+    if hasattr(backend, "max_memory_allocated"):
+        return int(backend.max_memory_allocated(device))
     import resource
 
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

@@ -38,9 +38,6 @@ class Cache:
     def _path(self, conversion: str) -> Path:
         return store.folder() / f"{hashlib.sha256(f'{self._key} {conversion}'.encode()).hexdigest()[:32]}.safetensors"
 
-    def has(self, conversion: str) -> bool:
-        return self._path(conversion).exists()
-
     def add(self, conversion: str, weights: Mapping[str, Any]) -> None:
         """Store the results of a conversion. If another peer of this host was quicker, its file stays."""
         tensors = {}
@@ -56,8 +53,12 @@ class Cache:
         store.remove(path)
 
     def get(self, conversion: str, layer: Layer) -> dict[str, Any]:
-        """Return the results of a conversion as absent parameters."""
-        extents = store.extents(store.File(self._path(conversion)))
+        """Return the results of a conversion as absent parameters, or none. A damaged file is deleted."""
+        if not (path := self._path(conversion)).exists():
+            return {}
+        if (extents := store.extents(store.File(path))) is None:
+            store.remove(str(path))
+            return {}
         tensors = {name: absent.of(Recipe(extent, self._device), layer) for name, extent in extents.items()}
         weights = {}
         for name in (name for name in tensors if PART not in name):

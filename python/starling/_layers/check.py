@@ -12,6 +12,7 @@ from . import absent, store
 from .stack import Block, Slot
 from .window import window
 
+_TORCH: Any = torch  # the stubs of old versions lack what this module needs
 ROWS = 8
 TOLERANCE = 0.01  # for kernels that add in any order; wrong values miss by far more
 
@@ -20,18 +21,19 @@ def compare(blocks: list[Block]) -> None:
     """Compare the first of some absent layers. Other layers are read between its forward and its backward pass."""
     if not blocks:
         return
-    with torch.inference_mode(False), torch.enable_grad():
+    with _TORCH.inference_mode(False), torch.enable_grad():
         for slot in (slot for slot in blocks[0].slots if slot.is_absent):
             expected = _results(slot, {}, [])
             found = _results(slot, {id(blocks[0].module()): blocks[0].module()}, blocks[1:3])
             for what, values in expected.items():
-                if not (found[what] - values).norm() <= TOLERANCE * values.norm() and values.isfinite().all():
+                is_close = (found[what] - values).norm() <= TOLERANCE * values.norm()
+                if values.isfinite().all() and not is_close:
                     cause = f'"{slot.name}" gives another {what} on {slot.parameter.device} if it is read'
                     raise store.Failures.of(cause, "report the output of starling selftest")
     window.clear()
 
 
-def _results(slot: Slot, memo: dict[int, Any], others: list[Block]) -> dict[str, torch.Tensor]:
+def _results(slot: Slot, memo: dict[int, Any], others: list[Block]) -> dict[str, Any]:
     """Run a copy of the module that owns a weight. The copy is absent if memo has its layer."""
     owner: Any = slot.owner()
     width = getattr(owner, "in_features", getattr(owner, "nx", 0))  # the second is that of GPT-2

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import torch
 
 from . import budget
-from .store import Source
+from .store import Source, size_of
 
 HOST = torch.device("cpu")
 HUGE_PAGE = 2 << 20
@@ -44,7 +44,7 @@ class Recipe(NamedTuple):
 
 def _pages(shape: torch.Size, dtype: torch.dtype) -> torch.Tensor:
     """Return memory that goes back to the system with its tensor. Huge pages make a large read twice as fast."""
-    size = shape.numel() * dtype.itemsize
+    size = size_of(shape, dtype)
     if size < HUGE_PAGE:
         return torch.empty(shape, dtype=dtype, device=HOST)
     memory = mmap.mmap(-1, size + -size % HUGE_PAGE, access=mmap.ACCESS_COPY)
@@ -124,7 +124,7 @@ def _pinned(source: Source) -> torch.Tensor:
     if source.pinned is not None:
         return source.pinned
     copy = source.fill(torch.empty(source.shape, dtype=source.dtype, device=HOST, pin_memory=True))
-    if budget.host_has_room(copy.nbytes):
+    if budget.host_has_room(size_of(source.shape, source.dtype)):
         source.pin(copy)
     return copy
 

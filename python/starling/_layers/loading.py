@@ -21,7 +21,7 @@ from .._hooks import pretrained
 from .._hooks.patches import around
 from .._refusal import refuse
 from ..link import Refused
-from . import absent, budget, parameters, residency, store
+from . import absent, budget, parameters, residency, shortage, store
 from .cache import Cache
 from .copies import HOST, Recipe
 from .stack import Block, Stack
@@ -103,6 +103,7 @@ def _load(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
         return original(*args, **options)
     device = HOST if spread else _device(*load.places)
     stack = Stack(load.model, device, spread or _obstacle(load.quantizer))
+    shortage.watch_exit()
     try:
         if not (blocks := residency.admit(load.model, stack)):
             return original(*args, **options)
@@ -141,19 +142,18 @@ class Loading:
 
     def tensors(self) -> dict[str, torch.Tensor] | None:
         """Return the tensors of the files, or None if transformers must read them itself."""
-        if not all(file.path.endswith(".safetensors") for file in self._files):
-            return None
-        try:
-            found = [store.extents(file) for file in self._files]
-        except KeyError:
-            return None
-        return {name: absent.of(Recipe(extent, HOST)) for each in found for name, extent in each.items()}
+        tensors: dict[str, torch.Tensor] = {}
+        for file in self._files:
+            if not file.path.endswith(".safetensors") or (extents := store.extents(file)) is None:
+                return None
+            tensors.update({name: absent.of(Recipe(extent, HOST)) for name, extent in extents.items()})
+        return tensors
 
     def convert(self, conversion: Any, name: str, run: Callable[[], dict[str, Any]]) -> dict[str, Any]:
         """Return the weights of one conversion, by their names."""
         block = self._blocks.get(name)
-        if block is not None and self._cache.has(name):
-            return self._cache.get(name, block)
+        if block is not None and (cached := self._cache.get(name, block)):
+            return cached
         inputs = pretrained.inputs_of(conversion)
         is_in_file = all(isinstance(t, absent.Absent) for each in inputs.values() for t in each)
         if block is not None and is_in_file and pretrained.only_renames(conversion):
@@ -166,7 +166,7 @@ class Loading:
         for file in self._files:  # transformers reads a pickled file without this check
             file.check()
         self._cache.add(name, _single(weights))
-        return self._cache.get(name, block)
+        return self._cache.get(name, block) or weights
 
 
 def _single(weights: dict[str, Any]) -> dict[str, Any]:

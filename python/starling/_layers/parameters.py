@@ -14,6 +14,7 @@ from .absent import Absent
 from .copies import Recipe
 from .window import Layer
 
+_TORCH: Any = torch  # the stubs of old versions lack what this module needs
 SCALE_BLOCK = 64  # weights of 4 bits that have one scale
 
 
@@ -51,7 +52,7 @@ def convert(owner: nn.Module, p: torch.Tensor, change: Callable[[torch.Tensor], 
     """Pass the large tensors of a parameter through a function. Report false if a graph still uses the parameter."""
     new = like(p, change(p.data))
     try:
-        torch.utils.swap_tensors(p, new)
+        _TORCH.utils.swap_tensors(p, new)
     except RuntimeError:
         return False
     if (state := getattr(p, "quant_state", None)) is not None:
@@ -110,7 +111,7 @@ def _absent_class(kind: type) -> Any:
 
 @functools.cache
 def _watch_replacements() -> None:
-    nn.modules.module.register_module_parameter_registration_hook(_on_replacement)
+    _TORCH.nn.modules.module.register_module_parameter_registration_hook(_on_replacement)
 
 
 def _on_replacement(owner: nn.Module, name: str, p: torch.Tensor) -> None:

@@ -23,8 +23,6 @@ WEIGHT_SHARE = 0.6
 # After running out of memory, a peer keeps this share of its resident layers.
 SHRINK = 3 / 4
 
-_START = os.getcwd()  # it differs between the peers of a host
-
 
 class Plan:
     """The sizes of some models, in bytes. Earlier models give up their layers first."""
@@ -86,7 +84,10 @@ class Plan:
 
 def _note(device: torch.device) -> Path:
     """Return the file in which a process that has run out of memory leaves a limit for the next one."""
-    words = [os.environ.get("STARLING_ATTACH"), os.environ.get("STARLING_GPU"), device.type, _START]
+    words = [
+        device.type,
+        *map(os.environ.get, ("STARLING_ATTACH", "STARLING_COPY", "STARLING_GPU")),
+    ]  # command and peer
     return store.folder() / f"limit-{zlib.crc32(repr(words).encode()):08x}"
 
 

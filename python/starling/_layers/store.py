@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 import os
-import struct
 import tempfile
 import weakref
 from collections.abc import Iterator, Mapping
@@ -20,8 +19,14 @@ from .._agent import safetensors
 from ..link import Refused
 from ..model import DTYPES
 
+MAX_HEADER = 100_000_000  # bytes, as in the library safetensors
 _TYPES = {short: getattr(torch, name) for name, short in DTYPES.items() if hasattr(torch, name)}
 _SHORT = {dtype: short for short, dtype in _TYPES.items()}
+
+
+def size_of(shape: torch.Size, dtype: Any) -> int:
+    """Return the bytes of a dense tensor."""
+    return int(shape.numel() * dtype.itemsize)
 
 
 def size_text(size: float) -> str:
@@ -47,6 +52,7 @@ class File:
     def __init__(self, path: str | Path) -> None:
         self.path = os.path.abspath(path)
         self.version = _version(os.stat(path))
+        self.size = self.version[0]
         self._mapping: Any = None
 
     @contextmanager
@@ -71,7 +77,7 @@ class File:
         """Return a storage with the bytes of the file."""
         self.check()
         if self._mapping is None:
-            self._mapping = torch.UntypedStorage.from_file(self.path, False, self.version[0])
+            self._mapping = torch.UntypedStorage.from_file(self.path, False, self.size)
         return self._mapping
 
 
@@ -136,25 +142,32 @@ class Extent(Source):
         return target
 
     def mapped(self) -> torch.Tensor:
-        end = self._offset + self.shape.numel() * self.dtype.itemsize
+        end = self._offset + size_of(self.shape, self.dtype)
         storage: Any = self._file.mapped()[self._offset : end]
         return torch.empty(0, dtype=self.dtype, device="cpu").set_(storage).view(self.shape)
 
 
 def _bytes(dense: torch.Tensor) -> memoryview:
-    return memoryview(dense.view(-1).view(torch.uint8).numpy())  # type: ignore[arg-type]
+    return memoryview(dense.view(-1).view(torch.uint8).numpy())
 
 
-def extents(file: File) -> dict[str, Extent]:
-    """Return the tensors of a safetensors file. It raises KeyError if one has an unknown type."""
+def extents(file: File) -> dict[str, Extent] | None:
+    """Return the tensors of a safetensors file, or None if it is damaged or has an unknown type."""
     with file.opened() as opened:
-        (length,) = struct.unpack("<Q", opened.read(8))
-        entries = json.loads(opened.read(length))
-    entries.pop("__metadata__", None)
-    return {
-        name: Extent(file, 8 + length + entry["data_offsets"][0], torch.Size(entry["shape"]), _TYPES[entry["dtype"]])
-        for name, entry in entries.items()
-    }
+        length = int.from_bytes(opened.read(8), "little")
+        header = opened.read(min(length, file.size, MAX_HEADER))
+    with suppress(AttributeError, KeyError, TypeError, ValueError):
+        entries = json.loads(header).items()
+        return {name: _extent(file, 8 + length, entry) for name, entry in entries if name != "__metadata__"}
+    return None
+
+
+def _extent(file: File, base: int, entry: dict[str, Any]) -> Extent:
+    start, end = entry["data_offsets"]
+    extent = Extent(file, base + start, torch.Size(entry["shape"]), _TYPES[entry["dtype"]])
+    if start < 0 or end - start != size_of(extent.shape, extent.dtype) or base + end > file.size:
+        raise ValueError("the tensor is not in the file")
+    return extent
 
 
 def folder() -> Path:
@@ -191,6 +204,10 @@ def remove(path: str) -> None:
 def spill(tensor: torch.Tensor) -> Extent:
     """Write values to a file that lasts as long as their source."""
     file = File(write({"values": tensor}, durable=False))
-    writer = os.getpid()  # a forked worker of a loader must leave the file alone
-    weakref.finalize(file, lambda path: os.getpid() == writer and remove(path), file.path)
-    return extents(file)["values"]
+    weakref.finalize(file, _remove_own, file.path, os.getpid())
+    return Extent(file, file.size - size_of(tensor.shape, tensor.dtype), tensor.shape, tensor.dtype)
+
+
+def _remove_own(path: str, writer: int) -> None:
+    if os.getpid() == writer:  # a forked worker of a loader must leave the file alone
+        remove(path)

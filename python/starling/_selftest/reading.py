@@ -50,7 +50,7 @@ def errors(device: torch.device, folder: pathlib.Path) -> Values:
     return found
 
 
-def _adapter(linear: Callable[..., nn.Module], dtype: torch.dtype, device: torch.device, reads: bool) -> torch.Tensor:
+def _adapter(linear: Callable[..., nn.Module], dtype: torch.dtype, device: torch.device, reads: bool) -> Any:
     """Train without waiting for the device, so that its copies overlap with its kernels."""
     torch.manual_seed(0)
     layers = nn.ModuleList(_Layer(linear(WIDTH, WIDTH).to(dtype)) for _ in range(LAYERS)).to(device)

@@ -29,7 +29,7 @@ PATCHES = {
     "safetensors.torch": ["_auto.folders.safetensors"],
     "transformers.modeling_utils": ["_layers.loading.attach"],
     "transformers.trainer": [
-        "_frameworks.huggingface.shortage.attach",
+        "_frameworks.huggingface.repeating.attach",
         "_frameworks.huggingface.auto.attach",
         "_frameworks.huggingface.auto.restrict",
         "_frameworks.huggingface.loggers.restrict",

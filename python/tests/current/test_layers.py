@@ -9,6 +9,7 @@ import weakref
 import layered
 import peft
 import pytest
+import safetensors
 import starling.pytorch
 import torch
 import transformers
@@ -136,7 +137,7 @@ def test_two_layers_are_in_memory_and_the_next_is_read_ahead(llama, tmp_path, mo
         train(model, steps=3)
         monkeypatch.setattr(residency.window, "fetch", fetch)
         train(model, steps=1)
-        layer = next(residency._within(model)).blocks[0].size
+        layer = next(residency.within(model)).blocks[0].size
     assert 0 < max(peaks) <= 2 * layer
     assert len(awaited) > 60 and sum(awaited) == 0
 
@@ -196,6 +197,10 @@ def test_a_later_run_converts_nothing_and_another_model_does(tmp_path, monkeypat
     (first, converted), (second, again) = run(), run()
     assert (converted, again, differing(second, first)) == (42, 0, [])
     assert run("4 double")[1] > 0
+    for file in (tmp_path / "cache").iterdir():
+        os.truncate(file, 500)
+    repaired, converted = run()
+    assert (converted, differing(repaired, first)) == (42, [])
     os.utime(path / "model.safetensors", ns=(0, 0))
     assert run()[1] == 42
 
@@ -287,6 +292,14 @@ def test_a_full_disk_leaves_no_file(llama, tmp_path, monkeypatch):
     with peer(tmp_path, limit), pytest.raises(SystemExit, match=needs):
         load(llama, "4")
     assert os.listdir(tmp_path / "cache") == []
+
+
+@pytest.mark.parametrize("size", [3, 200, 100_000])
+def test_a_damaged_model_gets_the_message_of_its_library(tmp_path, size):
+    path = create(tmp_path)
+    os.truncate(path / "model.safetensors", size)
+    with peer(tmp_path, 500_000), pytest.raises(safetensors.SafetensorError):
+        load(path)
 
 
 @pytest.mark.parametrize("change", ["has changed", "cannot be read"])

@@ -11,7 +11,7 @@ pytest.importorskip("transformers")
 
 import layered
 from layered import adapt, create, differing, limit_for, load, peer, resident_layers, train
-from starling._layers import budget, copies, kernels, plan, residency
+from starling._layers import budget, copies, kernels, plan, residency, shortage
 from starling.link import Refused
 
 pytestmark = [
@@ -126,7 +126,7 @@ def test_the_next_start_of_another_loop_keeps_fewer_layers(llama, tmp_path, monk
     with peer(tmp_path), device.allocating():
         model = adapt(load(llama, device_map=GPU))
         monkeypatch.setattr("sys.last_value", torch.OutOfMemoryError("gpu out of memory"), raising=False)
-        residency._note_shortage()
+        shortage._note_shortage()
         assert resident_layers(model) == 6
     with peer(tmp_path), device.allocating():
         assert resident_layers(load(llama, device_map=GPU)) == 3

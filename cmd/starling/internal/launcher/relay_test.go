@@ -42,6 +42,23 @@ func TestEachConditionIsPrintedOnceAndEachCrashAlways(t *testing.T) {
 	}
 }
 
+func TestEachPeerSaysItsOwnLinesAlsoInTheSummary(t *testing.T) {
+	t.Parallel()
+	var said []string
+	f := &follower{views: []*View{{Peer: Peer{Name: "a"}}, {Peer: Peer{Name: "b"}}}, Launcher: &Launcher{
+		Say: func(_, format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) },
+	}}
+	w := &watcher{follower: f, view: f.views[1]}
+	w.print(host.Status{Notices: []notice.Notice{
+		{Kind: notice.Own, Text: "b has 2 layers"}, {Kind: notice.OwnEnd, Text: "b has 1 layer"},
+	}})
+	f.repeatTroubles()
+	f.summarise(*f.views[0], []View{*f.views[0], *f.views[1]})
+	if want := []string{"b has 2 layers", "b has 1 layer"}; len(said) < 2 || !slices.Equal(said[:2], want) {
+		t.Errorf("got %q, want %q first", said, want)
+	}
+}
+
 func TestTheAgentWarnsOfAStallAsTheLauncherExpects(t *testing.T) {
 	t.Parallel()
 	source, err := os.ReadFile("../../../../node/internal/worker/external_stall.go")

@@ -24,7 +24,7 @@ from ..._summing.batch import Batch, Layout
 from ..._summing.sharing import Sharing
 from ..._summing.step import SharedStep, Step
 from ...mesh import Mesh
-from . import layouts, shortage, sizes
+from . import layouts, repeating, sizes
 from .group import Group
 from .logs import Logs
 from .reading import Epochs, Stream
@@ -189,7 +189,7 @@ class TrainerBatches:
             return train(model, inputs, *args, **options)
 
         if isinstance(step, SharedStep) and self._guided:
-            with shortage.unrepeatable():  # the other peers have got the outputs of its calls
+            with repeating.unrepeatable():  # the other peers have got the outputs of its calls
                 total += run(sharing.fresh(self._batches[0]))
             step.finish()
             return total

@@ -11,7 +11,7 @@ import torch
 
 from ..._hooks import heap
 from ..._hooks.patches import around
-from ..._layers import residency
+from ..._layers import residency, shortage
 from ..._summing.traces import Snapshot
 
 _may_repeat = ContextVar("may_repeat", default=True)
@@ -42,10 +42,10 @@ def _repeating(original: Callable[..., Any], trainer: Any, model: Any, inputs: A
         try:
             return original(trainer, model, inputs, *args, **options)
         except (RuntimeError, OSError) as error:
-            if not residency.is_shortage(error) or not before.is_restorable():
+            if not shortage.is_shortage(error) or not before.is_restorable():
                 raise
             heap.release(error)
-            if not residency.shrink():
+            if not shortage.shrink():
                 raise
         before.restore()
 
@@ -61,9 +61,8 @@ class Before:
         self._metrics = Snapshot(torch.nn.Module(), trainer) if copies else None
         self._inputs = inputs
         self._items = dict(inputs) if hasattr(inputs, "update") else None  # a loss may pop its labels
-        device = trainer.args.device
-        backends = [torch] if device.type == "cpu" else [torch, getattr(torch, device.type)]
-        self._generators = [(backend, backend.get_rng_state()) for backend in backends]
+        backends: list[Any] = [torch, getattr(torch, trainer.args.device.type, None)]
+        self._generators = [(each, each.get_rng_state()) for each in backends if hasattr(each, "get_rng_state")]
 
     def is_restorable(self) -> bool:
         """Report whether the backward pass has yet to add to a gradient of which there is no copy."""
