@@ -61,6 +61,11 @@ def capped() -> Iterator[bool]:
         print(f"the plain command {'fails' if fails else 'succeeds'} under {cap / 1e9:.1f} GB")
         runs.drop_from_cache(model)
         yield agrees("capped", run(FOLDER / "capped", job, ["--peers=2", *EXACT]), lone) and fails
+        for name, words in ("merging", []), ("quantising and merging", ["--four-bits"]):
+            short = [*job, "--steps=1", "--tokens=16", "--merge", *words]
+            fits = run(FOLDER / "capped-merge", short, ["--peers=1"], may_fail=True) is not None
+            print(f"{name} {'stays within' if fits else 'exceeds'} the cap")
+            yield fits
 
 
 def variants() -> Iterator[bool]:

@@ -6,6 +6,7 @@ import argparse
 import json
 import os
 import resource
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
@@ -58,6 +59,9 @@ def train(args: argparse.Namespace) -> None:
     trainer = transformers.Trainer(model, settings, train_dataset=rows, callbacks=[Clock()])
     trainer.train()
     trainer.save_model()
+    if args.merge:
+        with tempfile.TemporaryDirectory() as folder:
+            model.merge_and_unload().save_pretrained(folder)
     save_file(first, "out/first.safetensors")
     peak = 1024 * resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     losses = [entry["loss"] for entry in trainer.state.log_history if "loss" in entry]
@@ -71,6 +75,7 @@ if __name__ == "__main__":
     parser.add_argument("--tokens", type=int, default=128)
     parser.add_argument("--micro-batches", type=int, default=2)
     parser.add_argument("--four-bits", action="store_true")
+    parser.add_argument("--merge", action="store_true", help="also merge the adapter, and save the whole model")
     parser.add_argument("--victim", help="the peer that is killed after its second step")
     parser.add_argument("--cgroup", type=Path)
     parser.add_argument("--cap", type=int, help="bytes")

@@ -28,12 +28,12 @@ const columns = [
   { title: "Accuracy", value: (p) => p.values[ACCURACY], format: (x) => figure(x, 3), optional: true },
   { title: "Time/step", value: (p) => p.step_s || null, format: seconds, unless: sharesBatches },
   { title: "Steps/s", value: (p) => p.values[RATE], format: (x) => figure(x, 3), unless: sharesBatches },
+  { title: "Layers", value: residentLayers, format: (text) => text ?? "-", optional: true },
+  { title: "Memory", value: (p) => p.values["memory/peak_bytes"], format: bytes, optional: true },
   { title: "Rows of each batch", value: (p) => p.sharing?.portion_ratio, format: percent, optional: true },
   { title: "Computing", value: (p) => p.sharing?.computing_ratio, format: percent, optional: true },
   { title: "Waiting", value: (p) => p.values[WAITING], format: percent, unless: (mesh) => mesh.plain && mesh.ended !== "" },
   { title: "Exchanging", value: (p) => p.sharing?.exchanging_ratio, format: percent, optional: true },
-  { title: "Resident layers", value: residentLayers, format: (text) => text ?? "-", optional: true },
-  { title: "Peak memory", value: (p) => p.values["memory/peak_bytes"], format: bytes, optional: true },
   { title: "Reading", value: (p) => p.values["memory/reading_ratio"], format: percent, optional: true },
   { title: "Influence", value: (p) => p.influence || null, format: share, unless: (mesh) => mesh.plain },
 ];
@@ -149,7 +149,7 @@ export function drawPeers(mesh) {
 /** @param {Mesh} mesh */
 function explainColumns(mesh) {
   if (mesh.peers.some((p) => p.sharing)) {
-    return "A faster peer takes more rows. The last three columns are shares of its time.";
+    return "A faster peer takes more rows. The columns from Computing on are shares of its time.";
   }
   return mesh.plain ? "" : "Influence is a peer's share in the mixes of the others.";
 }

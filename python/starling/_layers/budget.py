@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import sys
 from collections.abc import Iterator
@@ -85,6 +86,12 @@ def host_has_room(size: int) -> bool:
     """Report whether the host may keep a copy for a device, which must leave a quarter of its memory free."""
     memory = of(torch.device("cpu"))
     return memory is not None and memory.free - size >= memory.total / 4
+
+
+def trim_heap() -> None:
+    """Return freed memory to the system. glibc would keep the temporary tensors of many layers between small blocks."""
+    with suppress(AttributeError, OSError, TypeError):  # another C library
+        ctypes.CDLL(None).malloc_trim(0)
 
 
 def peak(device: torch.device) -> int:

@@ -18,6 +18,7 @@ import torch
 from .._agent import safetensors
 from ..link import Refused
 from ..model import DTYPES
+from . import budget
 
 MAX_HEADER = 100_000_000  # bytes, as in the library safetensors
 _TYPES = {short: getattr(torch, name) for name, short in DTYPES.items() if hasattr(torch, name)}
@@ -192,6 +193,7 @@ def write(tensors: Mapping[str, torch.Tensor], durable: bool) -> str:
         remove(path)
         cause = f"cannot write a layer to {folder()} ({error.strerror})"
         raise Failures.of(cause, "free space there or give another --dir") from None
+    budget.trim_heap()
     return path
 
 
