@@ -5,7 +5,7 @@ python3 -m benchmarks.layers [PART...]
 capped    1.1 billion random weights on two peers, each in a cgroup with half of the model's size; needs root
 variants  SmolLM2-135M with trl sft and trl dpo, in 4 bits, with unequal limits, and with a killed peer
 speed     a step that reads three quarters of the layers from the page cache, against a resident one
-depth     the peak memory with 4 and with 16 layers
+depth     the peak memory with 4 and with 16 layers, under a wide and a narrow cap; needs root
 
 Needs Linux, make build, transformers, peft, trl and bitsandbytes. It fails if a part misses its target.
 """
@@ -31,7 +31,7 @@ from .runs import EXACT, JOB, limit_for, run
 
 FOLDER = ROOT / "bin/layers"
 MAX_DISTANCE, MAX_LOSS_ERROR, MAX_SLOWDOWN = 1e-3, 1e-3, 1.2
-LAYER_BYTES = 176e6  # of the random Llama
+LAYER_MB = 176  # of the random Llama
 TRL = (
     "--use_peft --lora_dropout 0 --dtype float32 --bf16 false --use_cpu --output_dir out --max_steps 6 "
     "--logging_steps 1 --per_device_train_batch_size 1 --gradient_accumulation_steps 2 --learning_rate 5e-4 "
@@ -61,8 +61,8 @@ def capped() -> Iterator[bool]:
         print(f"the plain command {'fails' if fails else 'succeeds'} under {cap / 1e9:.1f} GB")
         runs.drop_from_cache(model)
         yield agrees("capped", run(FOLDER / "capped", job, ["--peers=2", *EXACT]), lone) and fails
-        for name, words in ("merging", []), ("quantising and merging", ["--four-bits"]):
-            short = [*job, "--steps=1", "--tokens=16", "--merge", *words]
+        merging = [*job, "--steps=1", "--tokens=16", "--merge"]
+        for name, short in ("merging", merging), ("merging in 4 bits", [*merging, "--four-bits"]):
             fits = run(FOLDER / "capped-merge", short, ["--peers=1"], may_fail=True) is not None
             print(f"{name} {'stays within' if fits else 'exceeds'} the cap")
             yield fits
@@ -103,20 +103,17 @@ def speed() -> Iterator[bool]:
 
 
 def depth() -> Iterator[bool]:
-    """glibc keeps freed activations in its heap, unless it has a fixed threshold. The target is for live memory."""
-    heaps: dict[str, list[str]] = {
-        "the default heap": [],
-        "no heap for large blocks": ["--env=MALLOC_MMAP_THRESHOLD_=131072"],
-    }
-    for heap, flags in heaps.items():
-        peaks = []
-        for layers in 4, 16:
-            model = runs.random_llama(FOLDER, layers)
-            job = [*JOB, str(model), "--micro-batches=1", "--steps=2"]
-            out = run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}", *flags])
-            peaks.append(runs.result(out)["peak"])
-        print(f"with {heap}, the peak is {peaks[0] / 1e6:.0f} MB with 4 layers, and {peaks[1] / 1e6:.0f} MB with 16")
-    yield peaks[1] - peaks[0] < LAYER_BYTES  # the adapter, its optimizer and the inputs of the layers still grow
+    """The target is for a host that is short of memory. On another, the heap keeps freed activations for speed."""
+    with runs.cgroup() as group:
+        for cap in 16_000_000_000, 2_200_000_000:
+            peaks = []
+            for layers in 4, 16:
+                model = runs.random_llama(FOLDER, layers)
+                job = [*JOB, str(model), "--micro-batches=1", "--steps=2", f"--cgroup={group}", f"--cap={cap}"]
+                out = run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}"])
+                peaks.append(runs.result(out)["peak"] / 1e6)
+            print(f"under {cap / 1e9:g} GB, the peak is {peaks[0]:.0f} MB with 4 layers, and {peaks[1]:.0f} MB with 16")
+    yield peaks[1] - peaks[0] < LAYER_MB  # the adapter, its optimizer and the inputs of the layers still grow
 
 
 def main() -> None:

@@ -12,6 +12,9 @@ from typing import Any, NamedTuple
 
 import torch
 
+TIGHT_SHARE = 1 / 3
+M_MMAP_THRESHOLD = -3  # of malloc.h
+LARGE_BLOCK = 1 << 20
 # For each version of cgroups: its folder, the file with a limit, and the figures of memory that cannot be reclaimed.
 _CGROUPS = {
     "": ("sys/fs/cgroup", "memory.max", ("anon", "shmem")),
@@ -90,8 +93,18 @@ def host_has_room(size: int) -> bool:
 
 def trim_heap() -> None:
     """Return freed memory to the system. glibc would keep the temporary tensors of many layers between small blocks."""
+    _call_glibc("malloc_trim", 0)
+
+
+def spare_heap(weights: int) -> None:
+    """Return every large block when it is freed, if the host has little room beside some weights. That slows a step."""
+    if (memory := of(torch.device("cpu"))) is not None and weights > TIGHT_SHARE * memory.free:
+        _call_glibc("mallopt", M_MMAP_THRESHOLD, LARGE_BLOCK)
+
+
+def _call_glibc(function: str, *args: int) -> None:
     with suppress(AttributeError, OSError, TypeError):  # another C library
-        ctypes.CDLL(None).malloc_trim(0)
+        getattr(ctypes.CDLL(None), function)(*args)
 
 
 def peak(device: torch.device) -> int:

@@ -20,9 +20,13 @@ SCALE_BLOCK = 64  # weights of 4 bits that have one scale
 
 def is_supported(p: torch.Tensor) -> bool:
     """Report whether a parameter can be absent."""
-    kind = _kind_of(p)
-    is_packed = kind.__name__ == "Params4bit" or kind.__name__ == "Int8Params" and not vars(p)["has_fp16_weights"]
-    return kind is nn.Parameter or is_packed
+    return _kind_of(p) is nn.Parameter or is_packed(p)
+
+
+def is_packed(p: object) -> bool:
+    """Report whether bitsandbytes quantises a parameter."""
+    kind = type(p).__name__
+    return kind == "Params4bit" or kind == "Int8Params" and not vars(p)["has_fp16_weights"]
 
 
 def size(p: Any) -> int:
@@ -105,16 +109,17 @@ class _Parameter(Absent):
 @functools.cache
 def _absent_class(kind: type) -> Any:
     """Return a subclass with the same name, by which peft and accelerate recognise quantised weights."""
-    _watch_replacements()
+    watch_replacements(_keep_absent)
     return type(kind.__name__, (_Parameter, kind), {"kind": kind})
 
 
 @functools.cache
-def _watch_replacements() -> None:
-    _TORCH.nn.modules.module.register_module_parameter_registration_hook(_on_replacement)
+def watch_replacements(hook: Callable[[nn.Module, str, torch.Tensor], None]) -> None:
+    """Call a function before any module gets a parameter."""
+    _TORCH.nn.modules.module.register_module_parameter_registration_hook(hook)
 
 
-def _on_replacement(owner: nn.Module, name: str, p: torch.Tensor) -> None:
+def _keep_absent(owner: nn.Module, name: str, p: torch.Tensor) -> None:
     """Keep a frozen weight absent when it is replaced, as peft does with each quantised one that it merges."""
     old = owner._parameters.get(name)
     if isinstance(old, Absent) and not (isinstance(p, Absent) or p.requires_grad or p.is_meta) and is_supported(p):

@@ -6,11 +6,14 @@ import math
 import sys
 import weakref
 from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
 
 import torch
 from torch import nn
 
-from . import budget
+from . import budget, parameters
+from .absent import Absent
 from .plan import Plan
 from .stack import Block, Stack
 from .window import window
@@ -57,8 +60,23 @@ def admit(model: nn.Module, stack: Stack) -> list[Block]:
     for block in blocks:
         if block not in stack.blocks:
             block.evict(stack.device)
+    if stack.device.type == "cpu":
+        budget.spare_heap(plan_of(stack.device, stack).whole)
     _stacks[model] = stack
+    parameters.watch_replacements(_release_replaced)
     return [block for block in blocks if block in stack.blocks]
+
+
+def _release_replaced(owner: nn.Module, name: str, p: torch.Tensor) -> None:
+    """Move a quantised weight to a file when peft replaces it by a merged one, if the device lacks room for all twice.
+
+    The mesh still refers to the old one, which would otherwise be freed.
+    """
+    old: Any = owner._parameters.get(name)
+    if not parameters.is_packed(old) or old is p or old.is_meta or isinstance(old, Absent):
+        return
+    if (memory := budget.of(old.device)) is not None and memory.free < held(old.device):
+        parameters.convert(owner, old, partial(parameters.spilled, None))
 
 
 def move(model: nn.Module, device_of: Callable[[], torch.device], apply: Callable[[], object]) -> None:

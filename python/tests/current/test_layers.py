@@ -219,6 +219,21 @@ def test_the_files_of_changed_weights_end_with_them(llama, tmp_path):
     assert os.listdir(tmp_path / "cache") == []
 
 
+@pytest.mark.parametrize("bits", ["4", "8"])
+def test_merging_on_a_full_device_frees_the_weights_that_the_mesh_refers_to(llama, tmp_path, monkeypatch, bits):
+    results = []
+    for is_full in False, True:
+        with peer(tmp_path), monkeypatch.context() as patch:
+            model = adapt(load(llama, bits))
+            joined = starling.pytorch.Module(model)
+            train(model)
+            if is_full:
+                patch.setattr(budget, "of", lambda _: budget.Memory(1000, 1000))
+            results.append(model.merge_and_unload().state_dict())
+            assert sum(isinstance(t, Absent) for t in joined.base.values()) == 42 * is_full
+    assert differing(*results) == []
+
+
 def test_unfrozen_layers_come_back(llama, tmp_path):
     def script(model, _):
         model = adapt(model)
