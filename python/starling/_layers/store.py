@@ -55,6 +55,7 @@ class File:
         self.version = _version(os.stat(path))
         self.size = self.version[0]
         self._mapping: Any = None
+        self._inode: int | None = None  # of that
 
     @contextmanager
     def opened(self) -> Iterator[FileIO]:
@@ -75,11 +76,17 @@ class File:
             pass
 
     def mapped(self) -> Any:
-        """Return a storage with the bytes of the file."""
-        self.check()
+        """Return a storage with the bytes of the file. That outlasts a script's saving its model in the same place."""
+        if self._mapping is None or _inode(self.path) == self._inode:
+            self.check()
         if self._mapping is None:
+            self._inode = _inode(self.path)
             self._mapping = torch.UntypedStorage.from_file(self.path, False, self.size)
         return self._mapping
+
+
+def _inode(path: str) -> int | None:
+    return os.stat(path).st_ino if os.path.exists(path) else None
 
 
 def _version(status: os.stat_result) -> tuple[int, int]:

@@ -98,6 +98,17 @@ def test_only_a_known_kernel_gets_the_address_of_an_absent_weight(llama, tmp_pat
     assert torch.equal(library._ctypes_nf4_dequant(weight), weight.cpu())
 
 
+def test_a_model_can_be_saved_over_its_own_files(tmp_path):
+    path = create(tmp_path, dtype=torch.float32)
+    with peer(tmp_path):
+        expected = {name: t.clone() for name, t in load(path).state_dict().items()}
+    for size in "300kB", "300kB", "200kB":
+        with peer(tmp_path, 400_000):
+            load(path, device_map=GPU).save_pretrained(path, max_shard_size=size)
+    with peer(tmp_path):
+        assert differing(load(path).state_dict(), expected) == []
+
+
 def test_a_device_below_two_layers_is_refused(llama, tmp_path):
     needs = "gpu:0 has 300kB free, which is less than two layers .*: give this peer at least 380.2kB"
     with peer(tmp_path), device.allocating(300_000), pytest.raises(SystemExit, match=needs):
