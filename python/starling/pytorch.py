@@ -37,7 +37,6 @@ from ._torch import (
     sketches,
 )
 from ._torch.names import entry
-from ._torch.optimizers import leave  # a released name
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_keras_state, is_plain, is_statistic
 from ._torch.structure import Structure, attributes
 from .link import Link, Refused
@@ -123,6 +122,11 @@ def open_apart(mesh: Mesh) -> Mesh:
     loaders.separate(mesh)
     mesh.session.steps_read = False  # joining has read it
     return mesh
+
+
+def leave(mesh: Mesh) -> None:
+    """Say goodbye at the end of a script."""
+    optimizers.leave(mesh)
 
 
 def mesh_of(model: Module, parameters: str = "", socket: str = "") -> Mesh:

@@ -51,7 +51,7 @@ def bind(optimizer: Any, mesh: Mesh) -> None:
 
 
 def leave(mesh: Mesh) -> None:
-    """Say goodbye at the end of a script."""
+    """Close a mesh at the end of its script, with a warning if no step has reached it."""
     error = getattr(sys, "last_value", None)
     if mesh.idle and error is None and not mesh.session.clock.skipped:
         log.warning(
