@@ -25,6 +25,7 @@ func TestEveryVariableOfAScriptIsClassified(t *testing.T) {
 	own := []string{
 		"STARLING_SOCKET", "STARLING_BOARD", node.RunKeyVariable, startVariable, joinVariable, sequence.Variable,
 		host.SlowVariable, host.CopyVariable, host.RecordsVariable, host.VerifyVariable, host.GPUVariable,
+		host.WeightLimitVariable, host.LayerCacheVariable, host.HostPeersVariable,
 	}
 	for _, name := range reserved {
 		if _, agreed := agreedVariables[name]; agreed == slices.Contains(own, name) {
