@@ -15,7 +15,7 @@ import torch
 
 from ..link import Refused
 from . import store
-from .copies import HOST, Recipe
+from .copies import HOST, Recipe, indexed
 from .window import Layer, window
 
 _TORCH: Any = torch  # the stubs of old versions lack what this module needs
@@ -228,7 +228,7 @@ def _view(op: Any, args: Any, options: dict[str, Any]) -> Any:
 def _cast(t: Absent, dtype: Any = None, device: Any = None, **options: Any) -> Absent | None:
     """Return an absent copy, or None for a kind that a script is likely to compute with, such as dequantised values."""
     dtype = dtype or t.dtype
-    device = torch.empty(0, device=device).device if device else t.device  # with its index
+    device = indexed(device) if device else t.device
     keeps_kind = dtype == t.dtype or dtype.is_floating_point and t.is_floating_point()
     keeps_layout = options.get("memory_format") in (None, torch.preserve_format) and not options.get("pin_memory")
     if t._views or device.type == "meta" or not keeps_kind or not keeps_layout:

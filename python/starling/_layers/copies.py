@@ -17,6 +17,11 @@ HOST = torch.device("cpu")
 HUGE_PAGE = 2 << 20
 
 
+def indexed(device: Any) -> torch.device:
+    """Return a device as its tensors report it, with its index."""
+    return torch.empty(0, device=device).device
+
+
 class Recipe(NamedTuple):
     """A source, as a device gets it. Equal recipes give equal values."""
 
@@ -43,7 +48,7 @@ class Recipe(NamedTuple):
 
 
 def _pages(shape: torch.Size, dtype: torch.dtype) -> torch.Tensor:
-    """Return memory that goes back to the system with its tensor. Huge pages make a large read twice as fast."""
+    """Return memory that goes back to the system with its tensor. Huge pages save page faults in a large read."""
     size = size_of(shape, dtype)
     if size < HUGE_PAGE:
         return torch.empty(shape, dtype=dtype, device=HOST)

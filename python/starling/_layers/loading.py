@@ -23,7 +23,7 @@ from .._refusal import refuse
 from ..link import Refused
 from . import absent, budget, parameters, residency, shortage, store
 from .cache import Cache
-from .copies import HOST, Recipe
+from .copies import HOST, Recipe, indexed
 from .stack import Block, Stack
 
 IN_ONE_THREAD = "HF_DEACTIVATE_ASYNC_LOAD"
@@ -60,16 +60,12 @@ def _spread(places: set[Any]) -> str:
     return "its device_map has several places" if len(places) > 1 or "disk" in places else ""
 
 
-def _device(name: Any) -> torch.device:
-    return torch.empty(0, device=name).device
-
-
 def _only_device() -> torch.device | None:
     """Return the only accelerator, the CPU if there is none, or None."""
     if not hasattr(torch, "accelerator"):  # before PyTorch 2.6
         return None
     count = torch.accelerator.device_count() if torch.accelerator.is_available() else 0
-    return None if count > 1 else _device(torch.accelerator.current_accelerator() if count else HOST)
+    return None if count > 1 else indexed(torch.accelerator.current_accelerator() if count else HOST)
 
 
 def _choose_devices(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
@@ -101,7 +97,7 @@ def _load(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
     spread = _spread(load.places) if load else ""
     if load is None or load.places == {"meta"} or spread and not budget.given():
         return original(*args, **options)
-    device = HOST if spread else _device(*load.places)
+    device = HOST if spread else indexed(*load.places)
     stack = Stack(load.model, device, spread or _obstacle(load.quantizer))
     shortage.watch_exit()
     try:

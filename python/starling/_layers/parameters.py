@@ -9,6 +9,7 @@ from typing import Any
 import torch
 from torch import nn
 
+from .._devices.transfers import size_in_bytes
 from . import absent, store
 from .absent import Absent
 from .copies import Recipe
@@ -36,7 +37,7 @@ def size(p: Any) -> int:
         return int(p.nbytes + state.absmax.nbytes)
     if p.is_meta and kind == "Params4bit":
         return int(p.numel() // 2 + p.numel() // SCALE_BLOCK * (1 if p.compress_statistics else 4))
-    return int(p.numel() if p.is_meta and kind == "Int8Params" else p.numel() * p.element_size())
+    return int(p.numel()) if p.is_meta and kind == "Int8Params" else size_in_bytes(p)
 
 
 def like(p: torch.Tensor, values: torch.Tensor) -> Any:

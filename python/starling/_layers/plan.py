@@ -84,10 +84,8 @@ class Plan:
 
 def _note(device: torch.device) -> Path:
     """Return the file in which a process that has run out of memory leaves a limit for the next one."""
-    words = [
-        device.type,
-        *map(os.environ.get, ("STARLING_ATTACH", "STARLING_COPY", "STARLING_GPU")),
-    ]  # command and peer
+    command_and_peer = map(os.environ.get, ("STARLING_ATTACH", "STARLING_COPY", "STARLING_GPU"))
+    words = [device.type, *command_and_peer]
     return store.folder() / f"limit-{zlib.crc32(repr(words).encode()):08x}"
 
 
