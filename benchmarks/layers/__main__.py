@@ -103,7 +103,6 @@ def speed() -> Iterator[bool]:
 
 
 def depth() -> Iterator[bool]:
-    """The target is for a host that is short of memory. On another, the heap keeps freed activations for speed."""
     with runs.cgroup() as group:
         for cap in 16_000_000_000, 2_200_000_000:
             peaks = []
@@ -113,7 +112,7 @@ def depth() -> Iterator[bool]:
                 out = run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}"])
                 peaks.append(runs.result(out)["peak"] / 1e6)
             print(f"under {cap / 1e9:g} GB, the peak is {peaks[0]:.0f} MB with 4 layers, and {peaks[1]:.0f} MB with 16")
-    yield peaks[1] - peaks[0] < LAYER_MB  # the adapter, its optimizer and the inputs of the layers still grow
+            yield peaks[1] - peaks[0] < LAYER_MB  # the adapter, its optimizer and the inputs of the layers still grow
 
 
 def main() -> None:
