@@ -33,6 +33,7 @@ ORDER = [
     "_distributed",
     "_summing",
     "_calls",
+    "_pool",
     "_loops",
     "group",
     "_torch",

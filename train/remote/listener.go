@@ -47,6 +47,8 @@ type Config struct {
 	Sharing bool
 	// Sums, if set, serves the connection on which a trainer submits gradients, until that ends.
 	Sums func(io.Reader, io.Writer)
+	// Pool does the same for each connection on which a trainer and its neighbours compute layers for each other.
+	Pool func(io.Reader, io.Writer)
 	// SkipsTurns lets a trainer report several shared steps in one turn, because the run ends at no step of its own.
 	SkipsTurns bool
 }
@@ -221,8 +223,9 @@ func (l *Listener) receive(conn net.Conn) error {
 		l.attachReader(link, m)
 		return nil
 	}
-	if m.Kind == "sums" && l.config.Sums != nil {
-		l.attachSums(link, m)
+	further := map[string]func(io.Reader, io.Writer){"sums": l.config.Sums, "pool": l.config.Pool}
+	if serve := further[m.Kind]; serve != nil {
+		l.attachFurther(link, m, serve)
 		return nil
 	}
 	t := &Trainer{link: link, hello: m}
@@ -258,6 +261,7 @@ func (l *Listener) welcome(t *Trainer) error {
 	welcome.Sharing = l.config.Sharing
 	welcome.Sums = l.config.Sums != nil
 	welcome.Audits = welcome.Sums
+	welcome.Pool = l.config.Pool != nil
 	welcome.SkipsTurns = l.config.SkipsTurns
 	welcome.Reader = t.hello.Reader
 	if t.slot != nil {
