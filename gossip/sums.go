@@ -14,11 +14,8 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
-// These protocols are for two neighbours that share batches. The initiator first sends one zero byte.
-const (
-	sumsProtocol protocol.ID = "/starling/1/sums"
-	poolProtocol protocol.ID = "/starling/1/pool"
-)
+// sumsProtocol carries the messages of two neighbours that share batches. The initiator first sends one zero byte.
+const sumsProtocol protocol.ID = "/starling/1/sums"
 
 // sumsIdleTimeout never ends a stream, because the heartbeats of the link show whether the neighbour is alive.
 const sumsIdleTimeout = 365 * 24 * time.Hour
@@ -55,26 +52,7 @@ func (s sumStream) Close() error {
 
 // ServeSums passes the streams that neighbours open with OpenSums to serve, which must close them.
 func (m *Mesh) ServeSums(serve func(consensus.Peer, io.ReadWriteCloser)) {
-	m.serveLinked(sumsProtocol, serve)
-}
-
-// OpenSums opens a stream for summing gradients with a linked neighbour. It blocks on the network.
-func (m *Mesh) OpenSums(ctx context.Context, to consensus.Peer) (io.ReadWriteCloser, error) {
-	return m.openLinked(ctx, to, sumsProtocol)
-}
-
-// ServePool is ServeSums for the streams of OpenPool.
-func (m *Mesh) ServePool(serve func(consensus.Peer, io.ReadWriteCloser)) {
-	m.serveLinked(poolProtocol, serve)
-}
-
-// OpenPool opens a stream on which a linked neighbour computes layers for this peer. It blocks on the network.
-func (m *Mesh) OpenPool(ctx context.Context, to consensus.Peer) (io.ReadWriteCloser, error) {
-	return m.openLinked(ctx, to, poolProtocol)
-}
-
-func (m *Mesh) serveLinked(name protocol.ID, serve func(consensus.Peer, io.ReadWriteCloser)) {
-	m.admission.Serve(name, nil, func(s *transport.Stream, _ identity.Record) {
+	m.admission.Serve(sumsProtocol, nil, func(s *transport.Stream, _ identity.Record) {
 		defer context.AfterFunc(m.host.Context(), s.Reset)()
 		l := m.link(s.Peer())
 		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil || l == nil {
@@ -85,12 +63,13 @@ func (m *Mesh) serveLinked(name protocol.ID, serve func(consensus.Peer, io.ReadW
 	})
 }
 
-func (m *Mesh) openLinked(ctx context.Context, to consensus.Peer, name protocol.ID) (io.ReadWriteCloser, error) {
+// OpenSums opens a stream for summing gradients with a linked neighbour. It blocks on the network.
+func (m *Mesh) OpenSums(ctx context.Context, to consensus.Peer) (io.ReadWriteCloser, error) {
 	id, err := peer.Decode(string(to))
 	if err != nil {
 		return nil, err
 	}
-	s, _, err := m.admission.OpenStream(ctx, id, name)
+	s, _, err := m.admission.OpenStream(ctx, id, sumsProtocol)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ func (n *Node) openExternal() error {
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
 		Spool:   cmp.Or(string(c.Checkpoint.Dir), os.TempDir()),
 		InPlace: n.decideInPlace(), Clocked: n.clocked(), Sharing: n.clocked() && n.config.Train.Batches.MayShare(),
-		Sums: n.scriptSums(), Pool: n.openPool(), SkipsTurns: n.hub != nil && c.Train.Stop.Steps == 0,
+		Sums: n.scriptSums(), SkipsTurns: n.hub != nil && c.Train.Stop.Steps == 0,
 	}, n.store.Spool(), n.options.Cancel)
 	if err != nil {
 		return socketError(err)

@@ -50,9 +50,6 @@ func (n *Node) openMesh() error {
 	if n.mesh, err = gossip.Open(mesh); err == nil && n.hub != nil {
 		n.mesh.ServeSums(n.hub.Serve)
 	}
-	if err == nil && n.layerPool != nil {
-		n.mesh.ServePool(n.layerPool.Serve)
-	}
 	return explainListen(err)
 }
 

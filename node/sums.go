@@ -13,7 +13,6 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/batches/gradient"
-	"github.com/starling-ml/starling/internal/batches/pool"
 	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/internal/floats"
 	"github.com/starling-ml/starling/internal/notice"
@@ -27,7 +26,6 @@ const sumsSetting = "sums=1"
 // sharing is zero unless the settings allow shared batches.
 type sharing struct {
 	hub         *sums.Hub
-	layerPool   *pool.Pool              // nil unless the trainer is a script
 	sumsView    summing.View            // the last that the hub has got
 	withoutSums map[consensus.Peer]bool // linked neighbours that lack sumsSetting
 }
@@ -92,7 +90,6 @@ func (l *loop) updateSums() {
 	if !view.Equal(l.sumsView) {
 		l.sumsView = view
 		l.hub.SetView(view)
-		l.layerPool.SetNeighbours(view.Peers)
 	}
 }
 

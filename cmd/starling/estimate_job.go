@@ -24,14 +24,11 @@ type jobFlags struct {
 	cpu              bool
 	modelSize        string
 	memories, reads  []string
-	layers           int
-	activation       string
 }
 
 // jobFlagNames are their names. The first three are required.
 var jobFlagNames = []string{
 	"parameters", "steps", "step-time", "link", "cpu", "micro-batches", "rows", "model-size", "memory", "read-rate",
-	"layers", "activation",
 }
 
 func (f *jobFlags) add(cmd *cobra.Command) {
@@ -46,8 +43,6 @@ func (f *jobFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.modelSize, "model-size", "0", "size of the frozen weights as they are loaded, as in 18GB")
 	flags.StringSliceVar(&f.memories, "memory", nil, "how much of those the device keeps, for all machines or for each")
 	flags.StringSliceVar(&f.reads, "read-rate", nil, "rate of reading the rest, as in 3GB/s for an SSD (default 20GB/s)")
-	flags.IntVar(&f.layers, "layers", 0, "layers of the model, if machines may compute them for each other")
-	flags.StringVar(&f.activation, "activation", "0", "size of a micro-batch between two layers, as in 5MB")
 }
 
 // run prints the speed-up for several numbers of machines.
@@ -94,34 +89,20 @@ func (f *jobFlags) job(machines int) (estimate.Job, error) {
 	job.Params = int(params)
 	job.MicroBatches = f.microBatches
 	job.Rows = f.rows
-	if job.Layers, err = f.model(machines); err != nil {
-		return job, err
+	var frozen settings.Bytes
+	if err := frozen.UnmarshalText([]byte(f.modelSize)); err != nil {
+		return job, usage("--model-size: %v", err)
 	}
+	if frozen == 0 && len(f.memories) > 0 {
+		return job, usage("--memory limits the frozen weights: give their size too, as in --model-size 18GB")
+	}
+	job.Layers = estimate.Layers{Frozen: float64(frozen), Devices: make([]estimate.Device, machines)}
 	for i := range job.Machines {
 		if job.Machines[i], job.Layers.Devices[i], err = f.machine(i); err != nil {
 			return job, err
 		}
 	}
 	return job, nil
-}
-
-func (f *jobFlags) model(machines int) (l estimate.Layers, _ error) {
-	var frozen, activation settings.Bytes
-	if err := frozen.UnmarshalText([]byte(f.modelSize)); err != nil {
-		return l, usage("--model-size: %v", err)
-	}
-	if err := activation.UnmarshalText([]byte(f.activation)); err != nil {
-		return l, usage("--activation: %v", err)
-	}
-	if frozen == 0 && len(f.memories) > 0 {
-		return l, usage("--memory limits the frozen weights: give their size too, as in --model-size 18GB")
-	}
-	if (f.layers == 0) != (activation == 0) {
-		return l, usage("--layers and --activation describe a pipeline together: give both, as in --layers 64 --activation 5MB")
-	}
-	l = estimate.Layers{Frozen: float64(frozen), Count: f.layers, Activation: float64(activation)}
-	l.Devices = make([]estimate.Device, machines)
-	return l, nil
 }
 
 // machineFlags are the flags that have one value for all machines, or one for each.

@@ -118,19 +118,9 @@ type Train struct {
 	// MinBits is the fewest bits with which peers that share batches may send each value of a gradient; 32 demands
 	// exact sums. They use 32, 16, 8 or 4, as their links allow, and the highest setting of any peer applies.
 	MinBits int `yaml:"min_bits,omitempty" jsonschema:"minimum=4,maximum=32"`
-	// Pool says whether peers that share batches, and lack the memory for a frozen model, compute layers for each other.
-	// With auto they do if that is faster than reading the layers, and with always even if it is not.
-	Pool string `yaml:"pool,omitempty" jsonschema:"enum=auto,enum=always,enum=never"`
 	// EvalEvery is the interval between evaluations on the held-out samples. 0 evaluates only at the end.
 	EvalEvery settings.Duration `yaml:"eval_every,omitempty"`
 }
-
-// Values of Train.Pool.
-const (
-	PoolAuto   = "auto"
-	PoolAlways = "always"
-	PoolNever  = "never"
-)
 
 // Data selects a peer's part of a data set that all peers can read.
 type Data struct {
@@ -268,7 +258,7 @@ func Default() *Config {
 			Topology:    settings.Topology{Graph: "exponential"},
 			ForgetAfter: settings.Duration(time.Minute),
 		},
-		Train:      Train{Train: train, Seed: 1, MinBits: 4, Pool: PoolAuto, EvalEvery: settings.Duration(5 * time.Second)},
+		Train:      Train{Train: train, Seed: 1, MinBits: 4, EvalEvery: settings.Duration(5 * time.Second)},
 		Worker:     Worker{Kind: KindBuiltin, Restarts: 5},
 		Checkpoint: Checkpoint{Dir: "checkpoints", Every: settings.Duration(10 * time.Second), Keep: 3},
 		Observe: Observe{

@@ -21,7 +21,6 @@ from ._devices import streams
 from ._devices.transfers import Transfers, is_queued
 from ._layers import joining
 from ._layers.absent import Absent
-from ._pool.pool import Finder
 from ._torch import (
     advice,
     averages,
@@ -205,7 +204,6 @@ class Module(Model):
         others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
         check_policies(policies, found + [Tensor(name, (), "", "") for name in others if name not in listed])
         self._meter = joining.join(module, [self._frozen[name] for name in (*self._versions, *self._ignored)])
-        self.find_pool = Finder(module)
         if not self._versions:
             self.base = {}
         tensors = [self._tensor(i) for i in range(len(self.tensors))]
@@ -315,7 +313,7 @@ class Module(Model):
         return self._buffers.load(file, donor, only)
 
     def figures(self) -> dict[str, float]:
-        return {**self._meter.figures(), **self.find_pool.found.figures()} if self._meter else {}
+        return self._meter.figures() if self._meter else {}
 
     def before_turn(self, steps: int) -> None:
         for guard in self._guards:

@@ -33,7 +33,6 @@ ORDER = [
     "_distributed",
     "_summing",
     "_calls",
-    "_pool",
     "_loops",
     "group",
     "_torch",

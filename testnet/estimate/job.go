@@ -10,7 +10,6 @@ import (
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/batches/pool"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -48,8 +47,6 @@ type Forecast struct {
 	Portion int  `json:"portion,omitempty"`
 	Rows    bool `json:"rows,omitempty"` // Portion counts rows instead
 	Bits    int  `json:"bits,omitempty"` // of the gradients of shared batches
-	// Pipelines counts the groups of machines that compute layers for each other, instead of reading them.
-	Pipelines int `json:"pipelines,omitempty"`
 	// Limit is what costs most of the speed-up: links, copies, length or updates.
 	Limit string `json:"limit"`
 }
@@ -83,9 +80,6 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 	}
 	if j.MicroBatches < 0 || !j.layout().Valid() {
 		return nil, fmt.Errorf("%d micro-batches: give a number from 1 to %d", j.MicroBatches, protocol.MaxMicroBatches)
-	}
-	if j.Layers.Count < 0 || j.Layers.Count > pool.MaxLayers {
-		return nil, fmt.Errorf("%d layers: give a number from 1 to %d", j.Layers.Count, pool.MaxLayers)
 	}
 	j = j.sorted()
 	machines := j.Machines

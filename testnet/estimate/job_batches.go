@@ -25,13 +25,12 @@ func (j Job) forecastShared(gain Forecast) Forecast {
 	if grain, obstacle := shard.Cut(layout, peers); obstacle != "" || !grain.Occupies(peers) {
 		return gain
 	}
-	pooled, pipelines := j.pooled()
-	c := j.sharedStep(pooled).Choose()
+	c := j.sharedStep().Choose()
 	if j.freeCopies {
 		c.Copies = 0
 	}
 	step, fastest := turnTime+float64(c.Time())/float64(protocol.Second), min(j.Machines[0].Step, maxStep)
-	f := Forecast{Peers: peers, Interval: 1, Portion: c.Most() / c.Unit, Bits: int(c.Bits), Pipelines: pipelines}
+	f := Forecast{Peers: peers, Interval: 1, Portion: c.Most() / c.Unit, Bits: int(c.Bits)}
 	f.Rows = c.Unit < j.Rows
 	f.Speedup = fastest / step
 	f.Training = float64(j.Steps) * j.Machines[0].Step / f.Speedup
@@ -47,8 +46,7 @@ func (j Job) forecastShared(gain Forecast) Forecast {
 	return gain
 }
 
-// sharedStep takes the first result of pooled.
-func (j Job) sharedStep(pooled map[int]float64) stepcost.Step {
+func (j Job) sharedStep() stepcost.Step {
 	s := stepcost.Step{Layout: j.layout()}
 	s.Gradient = gradient.Shape{Size: j.Params, Coded: j.Params - j.Params%gradient.Block}
 	s.Batch.Parts = s.Layout.Rows
@@ -56,11 +54,7 @@ func (j Job) sharedStep(pooled map[int]float64) stepcost.Step {
 		t := stepcost.Trainer{
 			MicroBatches: s.Layout.MicroBatches, CallShare: stepcost.UsualCallShare, Overlap: stepcost.UsualOverlap,
 		}
-		if step, ok := pooled[i]; ok {
-			m.Step = step
-		} else {
-			t.CallShare = min(max(t.CallShare, j.reading(i)/m.Step), stepcost.MaxCallShare)
-		}
+		t.CallShare = min(max(t.CallShare, j.reading(i)/m.Step), stepcost.MaxCallShare)
 		t.Work = protocol.Second.Times(min(m.Step, maxStep))
 		s.Peers = append(s.Peers, stepcost.Peer{Trainer: t, Up: m.Rate, Down: m.Rate})
 	}

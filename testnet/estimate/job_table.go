@@ -61,7 +61,6 @@ func (j Job) division(f Forecast) string {
 	if f.Bits < int(gradient.Exact) {
 		text += fmt.Sprintf(", in %d bits", f.Bits)
 	}
-	text += j.describePool(f)
 	if f.Peers > alwaysNeighbours {
 		text += ", on a full graph"
 	}

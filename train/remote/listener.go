@@ -47,8 +47,6 @@ type Config struct {
 	Sharing bool
 	// Sums, if set, serves the connection on which a trainer submits gradients, until that ends.
 	Sums func(io.Reader, io.Writer)
-	// Pool does the same for each connection on which a trainer and its neighbours compute layers for each other.
-	Pool func(io.Reader, io.Writer)
 	// SkipsTurns lets a trainer report several shared steps in one turn, because the run ends at no step of its own.
 	SkipsTurns bool
 }
@@ -223,9 +221,8 @@ func (l *Listener) receive(conn net.Conn) error {
 		l.attachReader(link, m)
 		return nil
 	}
-	further := map[string]func(io.Reader, io.Writer){"sums": l.config.Sums, "pool": l.config.Pool}
-	if serve := further[m.Kind]; serve != nil {
-		l.attachFurther(link, m, serve)
+	if m.Kind == "sums" && l.config.Sums != nil {
+		l.attachSums(link, m)
 		return nil
 	}
 	t := &Trainer{link: link, hello: m}
@@ -261,7 +258,6 @@ func (l *Listener) welcome(t *Trainer) error {
 	welcome.Sharing = l.config.Sharing
 	welcome.Sums = l.config.Sums != nil
 	welcome.Audits = welcome.Sums
-	welcome.Pool = l.config.Pool != nil
 	welcome.SkipsTurns = l.config.SkipsTurns
 	welcome.Reader = t.hello.Reader
 	if t.slot != nil {

@@ -86,7 +86,6 @@ type Message struct {
 	Sums    bool  `json:"sums,omitempty"`    // welcome: see Config.Sums
 	Batch   Batch `json:"batch,omitzero"`    // step: see Step
 
-	Pool       bool `json:"pool,omitempty"`        // welcome: see Config.Pool
 	Audits     bool `json:"audits,omitempty"`      // welcome: the agent takes samples on the connection for sums
 	SkipsTurns bool `json:"skips_turns,omitempty"` // welcome: see Config.SkipsTurns
 

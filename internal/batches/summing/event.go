@@ -89,8 +89,7 @@ type Submit struct {
 	Division uint32            `json:"division"` // see audit.Sample
 	Passes   int               `json:"passes"`   // the batches that the loop has accumulated in the step; 0: unknown
 	Reading  protocol.Duration `json:"reading"`  // of layers that are not on its device, during Work
-	// Lone is the Work that the whole step would have been, if the trainer has Offer.Calls, or if neighbours have
-	// computed some of its layers.
+	// Lone is the Work that the whole step would have been, if the trainer has Offer.Calls.
 	Lone  protocol.Duration `json:"lone"`
 	Batch []float32         `json:"batch"` // see audit.Sample.Data
 }

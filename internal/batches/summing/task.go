@@ -187,7 +187,7 @@ func (m *Machine) handleSubmit(e Submit) {
 		d.load = s.trainer().RangeLoad(m.batchOf(s), 0, s.Offer.Parts())
 		d.isWhole = true
 	}
-	t.timing.addLone(e.Lone, s.Offer)
+	t.timing.addLone(e.Lone)
 	t.timing.notePasses(e.Passes)
 	task := timedTask{Load: d.load, work: r.Work, sending: d.span(), reading: min(max(e.Reading, 0), r.Work)}
 	t.timing.endTask(m.now, task, d.isWhole, s.Offer)

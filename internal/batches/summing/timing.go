@@ -20,7 +20,6 @@ type timing struct {
 	next      []timedTask         // the first tasks after the last of those; see slowdown
 	lone      []protocol.Duration // see Submit
 	callShare float64             // see stepcost.Trainer; 0: not measured
-	reading   float64             // the last readingShare
 
 	passes int // the most that a step has had; see Submit
 
@@ -85,11 +84,9 @@ func (t *timing) endTask(now protocol.Time, task timedTask, isWhole bool, o Offe
 	t.fitCallShare(o)
 }
 
-func (t *timing) addLone(work protocol.Duration, o Offer) {
+func (t *timing) addLone(work protocol.Duration) {
 	if work > 0 {
 		t.lone = push(t.lone, min(work, maxTime), judgedSteps)
-	} else if !o.Calls { // its Work is again that of one machine
-		t.lone = nil
 	}
 }
 
@@ -135,10 +132,6 @@ func (t *timing) recentTasks() []timedTask { return t.tasks[len(t.tasks)-t.recen
 // is hardly affected when the speed changes.
 func (t *timing) fitCallShare(o Offer) {
 	reading := t.readingShare(o)
-	if t.callShare == t.reading { // the trainer may no longer read
-		t.callShare = 0
-	}
-	t.reading = reading
 	t.callShare = max(cmp.Or(t.callShare, stepcost.UsualCallShare), reading)
 	tasks := t.tasks
 	if len(tasks) > 2 { // see isStale
@@ -230,8 +223,6 @@ func (t *timing) speed(o Offer) Speed {
 	}
 	s.Cost.Work = t.medianWork(t.recentTasks(), t.callShare, o)
 	switch {
-	case len(t.lone) > 0:
-		s.Whole = mean(t.lone)
 	case t.varies && len(t.tasks) > 1: // the call share is then measured all the time
 		s.Whole = s.Cost.Work
 	case len(t.whole) > 1:

@@ -81,13 +81,6 @@ func (m *Machine) Report() Report {
 	return r
 }
 
-// Standing returns the bytes per second of this peer's link in its slower direction or 0, and whether the audits of its
-// trainer have shown a difference.
-func (m *Machine) Standing() (rate float64, isDoubted bool) {
-	up, down := m.ratesOf(m.self)
-	return min(cmp.Or(up, down), cmp.Or(down, up)), m.self.Standing.IsDoubted() || m.self.Standing.IsExcluded()
-}
-
 // account books the time since the last event.
 func (m *Machine) account(elapsed protocol.Duration) {
 	switch s, u := m.self, &m.trainer.usage; {

@@ -85,7 +85,7 @@ var nodeRules = map[string]importRule{
 			"internal/notice", "internal/sequence", "internal/environ", "internal/batches/summing", "internal/floats",
 			"internal/batches/gradient",
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
-			"observe/dashboard", "consensus/protocol", "internal/layers", "internal/batches/pool",
+			"observe/dashboard", "consensus/protocol", "internal/layers",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "settings",
 		},
 		others: []string{"go.uber.org/zap"},

@@ -146,10 +146,6 @@ var baseRules = map[string]importRule{
 	"internal/spreadsheet":  {why: "predictions and reports protect users' text alike"},
 	"internal/test/testkit": {why: "the tests of every package may use it, so it imports none of them"},
 	"internal/warning":      {why: "the dashboard and the manual explain each warning alike", pure: true},
-	"internal/batches/pool": {
-		may: []string{"consensus/protocol", "internal/frame"},
-		why: "agents and starling estimate divide the layers alike, and the messages of a call mean nothing to an agent",
-	},
 	"internal/subprocess": {
 		others: []string{"golang.org/x/sys/unix", "golang.org/x/term"},
 		why:    "testnets start peers and agents start training scripts by the same few system calls",

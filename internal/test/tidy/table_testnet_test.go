@@ -101,7 +101,7 @@ var testnetRules = map[string]importRule{
 		may: []string{
 			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
 			"internal/hint", "settings", "consensus/job", "consensus/fragment", "consensus/protocol", "consensus/shard",
-			"internal/batches/stepcost", "internal/batches/gradient", "internal/batches/pool",
+			"internal/batches/stepcost", "internal/batches/gradient",
 		},
 		why: "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},

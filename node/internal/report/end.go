@@ -48,7 +48,6 @@ func (r *Reporter) Done(e End) {
 	if ownRun {
 		r.printAchievement(e, state.Peers)
 		r.printLayers(notice.OwnEnd)
-		r.printPool()
 		r.printModel(e.Resumed || state.CheckpointStep == e.Steps)
 	}
 	r.Scores(e.Scores)

@@ -107,13 +107,6 @@ func (h *Hub) LastStep() (summing.Report, protocol.Duration) {
 	return h.machine.Report(), h.machine.WholeStep()
 }
 
-// Standing returns the results of summing.Machine.Standing.
-func (h *Hub) Standing() (rate float64, isDoubted bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.machine.Standing()
-}
-
 // Close ends all links, and any wait of the trainer. h may be nil.
 func (h *Hub) Close() {
 	if h != nil {

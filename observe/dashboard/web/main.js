@@ -5,7 +5,6 @@ import { find, html, setList, setRows, setText } from "./dom.js";
 import { ACCURACY, LOSS, RATE, RMSE, WAITING, clock, count, figure, percent, timeLeft } from "./format.js";
 import { drawGraph } from "./graph.js";
 import { drawPeers } from "./peers.js";
-import { drawPool } from "./pool.js";
 import { drawScores, mainFigure } from "./scores.js";
 import { connect, sharesBatches, state } from "./state.js";
 import { drawTroubles, followTroubles } from "./troubles.js";
@@ -134,8 +133,7 @@ function draw() {
   find("#waiting").hidden = true;
   find("#content").hidden = find("#sections").hidden = false;
   const parts = [
-    drawHeader, drawTotals, drawGain, drawWarnings, drawTroubles, drawScores, drawCharts, drawGraph, drawPeers, drawPool,
-    drawEvents,
+    drawHeader, drawTotals, drawGain, drawWarnings, drawTroubles, drawScores, drawCharts, drawGraph, drawPeers, drawEvents,
   ];
   for (const part of parts) part(mesh);
 }

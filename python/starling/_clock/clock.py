@@ -28,7 +28,6 @@ class Reading(NamedTuple):
     audits: bool = False  # it compares the results of its peers
     skips_turns: bool = False  # it needs no turn after each shared step
     diverted: bool = False  # this peer's last step was not on the script's own batch
-    pool: bool = False  # it lets neighbours compute layers for each other
 
 
 class Clock:
@@ -182,7 +181,7 @@ class Clock:
 
     def attach(self, welcome: Mapping[str, Any]) -> None:
         """Take the run's settings from the agent's first message."""
-        keys = "clocked", "sharing", "sums", "audits", "pool", "skips_turns"
+        keys = "clocked", "sharing", "sums", "audits", "skips_turns"
         self.reading = self.reading._replace(**{key: bool(welcome.get(key)) for key in keys})
 
     def adopt(self, reading: Reading, unit: list[Any]) -> None:

@@ -99,8 +99,8 @@ class Stack:
         return sum(slot.size for slot in (*self.others, *staying))
 
     def in_order_of_eviction(self) -> list[Block]:
-        """Return the absent layers, and then the others so that each n are spread evenly. That hides the most reads."""
-        order = sorted(range(len(self.blocks)), key=lambda i: (not self.blocks[i].is_absent, f"{i:032b}"[::-1]))
+        """Return the layers so that the first n are spread evenly. A resident one then hides the next read."""
+        order = sorted(range(len(self.blocks)), key=lambda i: f"{i:032b}"[::-1])
         return [self.blocks[i] for i in order if self.blocks[i].movable]
 
 

@@ -11,8 +11,6 @@ from concurrent.futures import Future, ThreadPoolExecutor
 import torch
 
 from .copies import Recipe, copier
-from .store import size_of
-from .turns import turns
 
 
 class Layer:
@@ -37,7 +35,6 @@ class Window:
 
     def __init__(self) -> None:
         self.reading = 0  # nanoseconds in which that thread has been busy
-        self.bytes = 0  # that it has delivered
         self._lock = threading.RLock()  # a backward pass on a device has its own thread
         self._reader = ThreadPoolExecutor(1, "starling-layers")
         self._process = os.getpid()
@@ -55,9 +52,7 @@ class Window:
             self._visit.recipes[recipe] = None
             copies = self._request(layer, recipe)
             if isinstance(copy := copies.pop(recipe), Future):  # a failed one stays out
-                with turns.waiting():
-                    loaded = copy.result()
-                copy = copier(recipe.device).deliver(recipe, loaded)
+                copy = copier(recipe.device).deliver(recipe, copy.result())
             copies[recipe] = copy
         copier(recipe.device).use(copy)
         return copy
@@ -102,7 +97,6 @@ class Window:
         began = time.perf_counter_ns()
         loaded = copier(recipe.device).load(recipe)
         self.reading += time.perf_counter_ns() - began
-        self.bytes += size_of(recipe.source.shape, recipe.dtype)
         return loaded
 
 

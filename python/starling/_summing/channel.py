@@ -12,7 +12,6 @@ import numpy as np
 import torch
 
 from .._clock.overhead import overhead
-from .._layers.turns import turns
 from ..link import Link
 from . import codes
 from .instruction import WHOLE, Action, Instruction, Parcel
@@ -165,8 +164,7 @@ class Channel:
     def _read(self) -> Instruction | None:
         """Handle the agent's next message, and return it if it is an instruction."""
         link = self._connection()
-        with turns.waiting():
-            body, size = link.read_head()
+        body, size = link.read_head()
         if body["action"] == "free":
             self._lent -= 1
         elif body["action"] == "map":

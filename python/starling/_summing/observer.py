@@ -55,7 +55,7 @@ class Observer:
     @property
     def noise(self) -> int:
         """A number that is equal where one seed gives the same random numbers, or 0 if the passes have drawn none."""
-        return zlib.crc32(f"{kernels(self._device)} {self.precision}".encode()) | 1 if self._has_drawn else 0
+        return zlib.crc32(f"{_kernels(self._device)} {self.precision}".encode()) | 1 if self._has_drawn else 0
 
     def _before(self, layer: Any, inputs: Any) -> None:
         if self.inputs is None and id(layer) in self._layers:
@@ -80,7 +80,7 @@ def _is_compiled(layer: Any) -> bool:
 
 
 @cache
-def kernels(device: Any) -> str:
+def _kernels(device: Any) -> str:
     """Name the code that turns a seed into random numbers on a device."""
     name = platform.machine()
     if device.type == "cpu":

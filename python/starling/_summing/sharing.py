@@ -24,7 +24,6 @@ from .comparison import Comparison, Unshared
 from .holders import Holders, holders_of, is_only_fsdp
 from .instruction import Action, Instruction
 from .order import Order
-from .pooling import NoPool
 from .replica import HalfLoaded, Replica
 from .scales import LossScale, watch_scalers
 from .standing import Standing, State
@@ -71,7 +70,6 @@ class Sharing:
         self._comparison: Comparison | None = None
         self._upload: Upload | None = None
         self._standing = Standing()
-        self._pool = NoPool()
         self._skipped: dict[str, Any] = {}  # the fields of the last step, if it has had no turn
         self._asked: tuple[int, Step] | None = None  # the script's time when it last asked for a step, and that step
 
@@ -169,7 +167,6 @@ class Sharing:
             self.step = None
 
     def _end_previous(self) -> None:
-        self._pool.end_step()
         if self.step is not None and not self.step.task:  # a scaler may have skipped the optimizer, and so the turn
             self._record(self.step)
         if isinstance(self.step, SharedStep):
@@ -212,16 +209,10 @@ class Sharing:
     def _offer(self, batch: Batch, copy: Instruction | None) -> Step:
         upload = self._upload_for(batch.layout.parts)
         scale = LossScale(self._session if self.auditor else None)
-        clock = self._session.clock
-        if clock.reading.pool and self._mesh.ranks == 1 and not batch.layout.calls:
-            self._pool = getattr(self._mesh.model, "find_pool", NoPool)()
-            self._pool.begin_step(self._session.address, clock.origin + batch.number, batch.layout)
         answer = copy or self._ask(batch, upload.channel, scale, probes=self._standing.state is not State.OWN)
         if answer.action is Action.DESCRIBE:
             self._standing.follow(answer)
             answer = self._ask(batch, upload.channel, scale, probes=True)
-        if answer.action is not Action.TRAIN:
-            self._pool.end_step()
         answer.obey_stop()
         self._standing.follow(answer)
         if answer.own_data and self._session.coverage is not None:
@@ -231,7 +222,7 @@ class Sharing:
             upload, answer = Upload(unshared), unshared.task()
         elif self._standing.state is State.OWN:
             return Step(batch, common=answer.action is Action.ALONE or self.is_always_common)
-        step = SharedStep(batch, self._session, self.replica, upload, self.averaged, self._pool)
+        step = SharedStep(batch, self._session, self.replica, upload, self.averaged)
         step.begin(answer, self._seed(batch), scale, None if verification.is_wanted() else self.auditor)
         return step
 
@@ -412,7 +403,6 @@ class Sharing:
     def close(self) -> None:
         """Take this peer out of the coming sums, until the next step begins."""
         self.after_change()
-        self._pool.end_step()
         if self.auditor:
             self.auditor.release()
         if self._upload:

@@ -25,7 +25,6 @@ from .audit import Auditor, Method
 from .batch import Batch, Piece, pieces_of, task_of
 from .holders import Holders
 from .instruction import WHOLE, Action, Instruction, Overflow, Scope
-from .pooling import NoPool
 from .replica import Replica
 from .scales import LossScale
 from .upload import Upload
@@ -88,7 +87,6 @@ class SharedStep(Step):
         replica: Replica,
         upload: Upload,
         averaged: Holders | None,
-        pool: NoPool,
     ) -> None:
         """With averaged, each rank of a group trains every piece, with samples of its own."""
         super().__init__(batch, common=True)
@@ -98,7 +96,6 @@ class SharedStep(Step):
         self._upload = upload
         self._vector = upload.vector
         self._averaged = averaged
-        self._pool = pool
         self._parameters = averaged.parameters if averaged else self._vector.parameters  # that a task differentiates
         self._earlier = [p.grad for p in self._parameters]  # they count once, with the batch's first part
         self._buffers = clone_all(replica.buffers())
@@ -208,7 +205,7 @@ class SharedStep(Step):
         if self._left:  # or else the loop only needs something to do, and the result is discarded
             self._left -= len(pieces)
             self._parts += sum(len(piece.parts) for piece in pieces)
-            if not self._left and not self._pool.is_asking():
+            if not self._left:
                 self._upload.overlap()
 
     def pause_upload(self) -> None:
@@ -228,14 +225,13 @@ class SharedStep(Step):
                 with overhead.except_for():
                     wait_for(local(self._replica.parameters[0]))
                 self._upload.pause()
-            self._add_work(took := overhead.script_time() - self._began)
+            self._add_work(overhead.script_time() - self._began)
             self._reading += window.reading - self._read_before
             self._began = None
             self._noise.end()
             if self._auditor and self._auditor.observer:
                 self._auditor.observer.pause()
             self._frozen_pairs += zip(self._frozen, self._replica.sample_frozen(self.batch.number))
-            self._pool.end_work(took)
 
     @contextmanager
     def loading(self) -> Iterator[None]:
@@ -300,8 +296,6 @@ class SharedStep(Step):
         (self.completion or super().finish)()
 
     def _begin_timing(self) -> None:
-        with overhead:
-            self._pool.begin_work(self.answer.bits)
         self._began = overhead.script_time()
         self._read_before = window.reading
 
@@ -388,8 +382,6 @@ class SharedStep(Step):
             fields["passes"] = self.passes
         if self.division:
             fields.update(division=self.division, lone=round(self._lone * slowdown.factor()) if is_timed else 0)
-        elif lone := self._pool.lone_time():
-            fields["lone"] = round(lone * slowdown.factor())
         if self.fingerprint and self._auditor:
             fields["batch"] = self.fingerprint
         self._has_overflowed = not self._deviates and not self._left
@@ -415,7 +407,6 @@ class SharedStep(Step):
 
     def _conclude(self) -> None:
         """Give the parameters their gradients. From here on, all peers draw the same random numbers."""
-        self._pool.end_step()
         self._session.generators.seed(self._seed)
         self._earlier = []
         vector = self._vector

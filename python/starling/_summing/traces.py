@@ -25,8 +25,6 @@ GRAPH_NODES = 32
 # differently for other shapes.
 FLOAT32_TOLERANCE = 0.003
 HALF_TOLERANCE = 0.1
-# A script may change during the run, so trials are repeated at this step, and whenever the steps have quadrupled.
-FIRST_REPEAT = 64
 # Whether a graph has these depends on dropout, and on the number and the layout of the rows.
 INCIDENTAL = ("Mul", "NativeDropout", "Clone", "View", "UnsafeView", "Reshape", "Alias", "Slice")
 
@@ -136,11 +134,6 @@ def tolerance_of(tensors: Iterable[Any], is_autocast: bool) -> float:
     """Return the tolerance of a trial in which some tensors take part. CUDA may compute float32 with fewer bits."""
     is_coarse = is_autocast or any(t.is_cuda or t.is_floating_point() and t.element_size() < 4 for t in tensors)
     return HALF_TOLERANCE if is_coarse else FLOAT32_TOLERANCE
-
-
-def age_of(step: int) -> int:
-    """Return a number that changes when trials are due again."""
-    return ((step // FIRST_REPEAT).bit_length() + 1) // 2
 
 
 def check_unchanged(first: Any, later: Any, repeat: Callable[[], Any]) -> None:

@@ -40,7 +40,7 @@ var released = strings.Fields(`
 
 // recent lists the other keys. An invitation omits them at their defaults, so that released agents can use it.
 var recent = strings.Fields(`
-	network.dead_after topology.forget_after train.min_bits train.pool worker.speakers worker.python`)
+	network.dead_after topology.forget_after train.min_bits worker.speakers worker.python`)
 
 // Values of Invitation.Needs that are not paths.
 const (
@@ -85,8 +85,7 @@ func New(c *config.Config, script bool) (*Invitation, error) {
 		if key == "train.tune" || key == "train.lr" { // a learning rate turns tuning off
 			return tuned == (key == "train.tune")
 		}
-		needsClock := key == "train.batches" || key == "train.min_bits" || key == "train.pool"
-		if needsClock { // released agents can join a run without a clock
+		if key == "train.batches" || key == "train.min_bits" { // released agents can join a run without a clock
 			return c.Train.Clocked()
 		}
 		return !script || !strings.HasPrefix(key, "train.task.")

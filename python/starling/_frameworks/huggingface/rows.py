@@ -11,13 +11,15 @@ from ..._hooks.trainer import Overrides
 from ..._loops.sharing import fresh
 from ..._summing.batch import Batch, Layout, Piece
 from ..._summing.step import SharedStep
-from ..._summing.traces import age_of, shape_of
+from ..._summing.traces import shape_of
 from .losses import Losses, Shape
 from .micro_batch import MicroBatch, Weighting
 from .trial import Outcome, Trial, silenced
 
 MAX_SIZED_ROWS = 1024  # these two are limits of the agent
 MAX_TOKENS = 1 << 20
+# A loss may gain a term during the run, so trials are repeated at this step, and whenever the steps have quadrupled.
+FIRST_REPEAT = 64
 
 Train = Callable[[Any], Any]  # runs training_step
 
@@ -59,7 +61,7 @@ class Rows:
         self._was_divisible = self._was_divisible or any(each.is_divisible for each in self._batches)
         if self._batches and not self._was_divisible and not ends_epoch:
             self._outcome = Outcome("its micro-batches have fields that are not tensors of rows")
-        age = age_of(batch.number)
+        age = ((batch.number // FIRST_REPEAT).bit_length() + 1) // 2
         if age != self._age:
             self._age = age
             self._tried.clear()

@@ -1,1 +1,0 @@
-"""The benchmark of peers that pool their memory."""
