@@ -61,7 +61,7 @@ def entry(arguments: list[str]) -> tuple[Path, list[Path]]:
 
 
 def read_sources(folder: Path, files: list[Path]) -> tuple[dict[str, Path], bytes]:
-    """Follow the imports of the project. Return each other package with a file that imports it, and all text."""
+    """Add the project's imports to files. Return each other package with a file that imports it, and all text."""
     packages: dict[str, Path] = {}
     text = b""
     for file in files:  # the list grows
@@ -78,6 +78,12 @@ def read_sources(folder: Path, files: list[Path]) -> tuple[dict[str, Path], byte
             if not level and not found:
                 packages.setdefault(module.partition(".")[0], file)
     return packages, text
+
+
+def imports_watched(file: Path) -> bool:
+    """Report whether a file imports a watched package anywhere, even in a function or a branch."""
+    nodes = [node for node in ast.walk(ast.parse(file.read_bytes())) if isinstance(node, ast.stmt)]
+    return any(not level and module.partition(".")[0] in WATCHED for level, module in imports(nodes))
 
 
 def versions() -> Iterator[str]:
@@ -100,7 +106,7 @@ def check(arguments: list[str]) -> dict[str, list[str]]:
     notes = []
     if not files:
         notes.append("the command names no script of the project, so its packages were not checked")
-    elif b"starling" not in text and not ("STARLING_ATTACH" in os.environ and packages.keys() & WATCHED):
+    elif b"starling" not in text and not ("STARLING_ATTACH" in os.environ and any(map(imports_watched, files))):
         notes.append(f"{files[0]} does not mention starling, without which the peers share no model")
     if missing and "numpy" not in absent and b"sys.path" in text:
         notes.append(f"Python cannot import {', '.join(missing)}, unless the script adds it to sys.path")

@@ -43,6 +43,7 @@ func TestCheckOfAScript(t *testing.T) {
 		"no script":       {"PY b.py", `it has no file b.py`, nil},
 		"syntax":          {"PY a.py", `cannot read a.py: .*line 2`, []string{"a.py", "\nif:"}},
 		"no starling":     {"PY a.py", `^\[a.py does not mention starling.*<nil>`, []string{"a.py", ""}},
+		"late PyTorch":    {"PY a.py", passes, []string{"a.py", "import b", "b.py", "def f():\n from torch import nn"}},
 		"shell script":    {"sh a.sh", `^\[sh is not Python.*<nil>`, nil},
 		"ancient Python":  {"python2 a.py", `does not work as Python 3.9 or later .*SyntaxError`, nil},
 		"shadowed module": {"PY src/a.py", passes, []string{"src/a.py", uses, "json.py", "exit(1)"}},
@@ -51,7 +52,8 @@ func TestCheckOfAScript(t *testing.T) {
 		write(t, filepath.Join(place.Dir, "project"), append(c.files, "README", "")...)
 		command := strings.Fields(c.command)
 		command[0] = strings.Replace(command[0], "PY", python, 1)
-		report, err := client.Check(Script{Command: command, Env: []string{"PATH=" + bin + ":" + os.Getenv("PATH")}})
+		env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "STARLING_ATTACH=a"}
+		report, err := client.Check(Script{Command: command, Env: env})
 		if got := fmt.Sprint(report.Notes, err); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
