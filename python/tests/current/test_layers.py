@@ -3,10 +3,12 @@
 import errno
 import gc
 import os
+import random
 import sys
 import weakref
 
 import layered
+import numpy as np
 import peft
 import pytest
 import safetensors
@@ -260,6 +262,21 @@ def test_a_backward_pass_that_runs_out_of_memory_is_repeated_without_its_gradien
         monkeypatch.setattr(residency.window, "fetch", failing)
         found, _, resident = layered.fine_tune(llama, tmp_path)
     assert resident == 1 and differing(found, expected) == []
+
+
+def test_a_repeated_pass_draws_the_same_random_numbers(llama, tmp_path, monkeypatch):
+    compute_loss, draws = transformers.Trainer.compute_loss, []
+
+    def failing_once(*args, **options):
+        draws.append((random.random(), np.random.rand(), torch.rand(()).item()))
+        if len(draws) == 2:
+            raise torch.OutOfMemoryError("out of memory")
+        return compute_loss(*args, **options)
+
+    monkeypatch.setattr(transformers.Trainer, "compute_loss", failing_once)
+    with peer(tmp_path, limit_for(llama, 2)):
+        layered.fine_tune(llama, tmp_path)
+    assert draws[0] != draws[1] == draws[2]
 
 
 def test_full_fine_tuning_is_refused(llama, tmp_path):

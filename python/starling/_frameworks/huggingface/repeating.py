@@ -12,6 +12,7 @@ import torch
 from ..._hooks import heap
 from ..._hooks.patches import around
 from ..._layers import residency, shortage
+from ..._session.generators import global_states, set_global_states
 from ..._summing.traces import Snapshot
 
 _may_repeat = ContextVar("may_repeat", default=True)
@@ -61,8 +62,9 @@ class Before:
         self._metrics = Snapshot(torch.nn.Module(), trainer) if copies else None
         self._inputs = inputs
         self._items = dict(inputs) if hasattr(inputs, "update") else None  # a loss may pop its labels
-        backends: list[Any] = [torch, getattr(torch, trainer.args.device.type, None)]
-        self._generators = [(each, each.get_rng_state()) for each in backends if hasattr(each, "get_rng_state")]
+        self._host_states = global_states()
+        self._backend: Any = getattr(torch, trainer.args.device.type, None)
+        self._device_state = self._backend.get_rng_state() if hasattr(self._backend, "get_rng_state") else None
 
     def is_restorable(self) -> bool:
         """Report whether the backward pass has yet to add to a gradient of which there is no copy."""
@@ -76,5 +78,6 @@ class Before:
             p.grad = gradient
         if self._items is not None:
             self._inputs.update(self._items)
-        for backend, state in self._generators:
-            backend.set_rng_state(state)
+        set_global_states(self._host_states)
+        if self._device_state is not None:
+            self._backend.set_rng_state(self._device_state)
