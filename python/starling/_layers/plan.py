@@ -36,7 +36,6 @@ class Plan:
         self.whole = fixed + sum(self._sizes)
         self.least = min(fixed + 2 * max(self._sizes, default=0), self.whole)  # the window has two layers
         self.resident = sum(size for block, size in zip(self.blocks, self._sizes) if not block.is_absent)
-        store.Failures.whole = max(store.Failures.whole, self.whole)
 
     def absent_under(self, limit: float) -> list[Block]:
         """Return the fewest layers without which the weights stay within a limit of at least self.least."""

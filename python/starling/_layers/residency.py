@@ -12,7 +12,7 @@ from typing import Any
 import torch
 from torch import nn
 
-from . import budget, parameters
+from . import budget, parameters, store
 from .absent import Absent
 from .plan import Plan
 from .stack import Block, Stack
@@ -47,6 +47,7 @@ def available(device: torch.device) -> float:
 def absent_with(stack: Stack, device: torch.device) -> list[Block]:
     """Return the layers of all models that must be absent if one comes to a device."""
     plan = plan_of(device, stack)
+    store.Failures.whole = max(store.Failures.whole, plan.whole)
     if not stack.obstacle or budget.given():
         return plan.absent_under(plan.limit(held(device)))
     if plan.least > (room := available(device)):  # it still gets its chance, as without Starling
