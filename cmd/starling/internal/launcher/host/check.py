@@ -60,8 +60,12 @@ def entry(arguments: list[str]) -> tuple[Path, list[Path]]:
     return Path(), []
 
 
-def read_sources(folder: Path, files: list[Path]) -> tuple[dict[str, Path], bytes]:
-    """Add the project's imports to files. Return each other package with a file that imports it, and all text."""
+def read_sources(folder: Path, files: list[Path], optional: bool = False) -> tuple[dict[str, Path], bytes]:
+    """Follow the imports of the project. Return each other package with a file that imports it, and all text.
+
+    With optional, the imports in functions and branches count too.
+    """
+    files = list(files)
     packages: dict[str, Path] = {}
     text = b""
     for file in files:  # the list grows
@@ -72,7 +76,8 @@ def read_sources(folder: Path, files: list[Path]) -> tuple[dict[str, Path], byte
         except (SyntaxError, ValueError) as error:
             version = platform.python_version()
             raise CheckError(f"its Python {version} cannot read {file}: {error}: correct the file") from error
-        for level, module in imports(tree.body):
+        statements = [node for node in ast.walk(tree) if isinstance(node, ast.stmt)] if optional else tree.body
+        for level, module in imports(statements):
             found = local_files(file.absolute().parents[level - 1] if level else folder, module)
             files += [new for new in found if not any(map(new.samefile, files))]
             if not level and not found:
@@ -80,10 +85,13 @@ def read_sources(folder: Path, files: list[Path]) -> tuple[dict[str, Path], byte
     return packages, text
 
 
-def imports_watched(file: Path) -> bool:
-    """Report whether a file imports a watched package anywhere, even in a function or a branch."""
-    nodes = [node for node in ast.walk(ast.parse(file.read_bytes())) if isinstance(node, ast.stmt)]
-    return any(not level and module.partition(".")[0] in WATCHED for level, module in imports(nodes))
+def may_attach(folder: Path, files: list[Path]) -> bool:
+    """Report whether any code that a script may import could join the run."""
+    try:
+        packages, text = read_sources(folder, files, optional=True)
+    except (CheckError, OSError, IndexError):  # an import that may never run is broken
+        return True
+    return b"starling" in text or ("STARLING_ATTACH" in os.environ and bool(packages.keys() & WATCHED))
 
 
 def versions() -> Iterator[str]:
@@ -106,7 +114,7 @@ def check(arguments: list[str]) -> dict[str, list[str]]:
     notes = []
     if not files:
         notes.append("the command names no script of the project, so its packages were not checked")
-    elif b"starling" not in text and not ("STARLING_ATTACH" in os.environ and any(map(imports_watched, files))):
+    elif not may_attach(folder, files):
         notes.append(f"{files[0]} does not mention starling, without which the peers share no model")
     if missing and "numpy" not in absent and b"sys.path" in text:
         notes.append(f"Python cannot import {', '.join(missing)}, unless the script adds it to sys.path")

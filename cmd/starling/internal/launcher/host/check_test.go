@@ -44,6 +44,8 @@ func TestCheckOfAScript(t *testing.T) {
 		"syntax":          {"PY a.py", `cannot read a.py: .*line 2`, []string{"a.py", "\nif:"}},
 		"no starling":     {"PY a.py", `^\[a.py does not mention starling.*<nil>`, []string{"a.py", ""}},
 		"late PyTorch":    {"PY a.py", passes, []string{"a.py", "import b", "b.py", "def f():\n from torch import nn"}},
+		"late module":     {"PY a.py", passes, []string{"a.py", "def f():\n import b", "b.py", uses}},
+		"late and broken": {"PY a.py", passes, []string{"a.py", uses + "if 0:\n import b", "b.py", "if:"}},
 		"shell script":    {"sh a.sh", `^\[sh is not Python.*<nil>`, nil},
 		"ancient Python":  {"python2 a.py", `does not work as Python 3.9 or later .*SyntaxError`, nil},
 		"shadowed module": {"PY src/a.py", passes, []string{"src/a.py", uses, "json.py", "exit(1)"}},
