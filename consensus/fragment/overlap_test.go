@@ -49,6 +49,16 @@ func TestAnExchangeDuringBlocksEndsAsOneBetweenThem(t *testing.T) {
 	}
 }
 
+// A peer may seem slow during its first steps. The baseline from then must neither keep its exchanges in its turns, nor
+// count a postponed move as progress.
+func TestAMoveDuringABlockDropsTheBaseline(t *testing.T) {
+	fast, slow := pairWithBaseline(t)
+	got := slow.overlap(moveTask(protocol.OpAnswer, 0, fast.ask(0), 0.5))
+	if kept := slow.stores[0].baselines[0].groups != nil; got.Fault != 0 || kept {
+		t.Errorf("fault %d, baseline kept: %v", got.Fault, kept)
+	}
+}
+
 func TestSomeTasksWaitForTheEndOfTheBlock(t *testing.T) {
 	for name, prepare := range map[string]func(p *peer, answer protocol.Task) protocol.Task{
 		"a value is not finite for now": func(p *peer, answer protocol.Task) protocol.Task {
@@ -57,12 +67,6 @@ func TestSomeTasksWaitForTheEndOfTheBlock(t *testing.T) {
 		},
 		"the peer enlarges its progress": func(_ *peer, answer protocol.Task) protocol.Task {
 			answer.Gain = 2
-			return answer
-		},
-		"it has a baseline": func(p *peer, answer protocol.Task) protocol.Task {
-			first := answer
-			first.Gain = 2
-			p.run(first)
 			return answer
 		},
 		"it writes": func(p *peer, _ protocol.Task) protocol.Task {

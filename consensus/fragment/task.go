@@ -26,8 +26,11 @@ func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
 	if !s.overlaps {
 		return s.dispatch(t, x)
 	}
-	if t.Op == protocol.OpEncode || (t.Op == protocol.OpAnswer || t.Op == protocol.OpApply) && t.Gain <= 1 &&
-		s.baselines[t.Index].groups == nil {
+	movesPlainly := (t.Op == protocol.OpAnswer || t.Op == protocol.OpApply) && t.Gain <= 1
+	if movesPlainly { // tasks run during a block only while no neighbour is faster, so no baseline is needed
+		s.baselines[t.Index] = baseline{}
+	}
+	if movesPlainly || t.Op == protocol.OpEncode {
 		if out := s.dispatch(t, x); out.Fault == 0 {
 			return out
 		}
