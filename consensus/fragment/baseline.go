@@ -48,7 +48,7 @@ func (s *runner) measureProgress(t protocol.Task, x []float32) {
 		*a = baseline{groups: make([]baselineGroup, groupsIn(len(x)))}
 	case t.Gain > 1:
 		a.unused = 0
-	case a.unused > maxUnused || t.Share == 1:
+	case a.unused > maxUnused || t.Share == 1 || s.overlaps: // tasks overlap only while no neighbour is faster
 		*a = baseline{}
 	}
 	s.progress = slices.Grow(s.progress[:0], len(a.groups))[:len(a.groups)]

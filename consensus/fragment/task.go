@@ -27,9 +27,6 @@ func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
 		return s.dispatch(t, x)
 	}
 	movesPlainly := (t.Op == protocol.OpAnswer || t.Op == protocol.OpApply) && t.Gain <= 1
-	if movesPlainly { // tasks run during a block only while no neighbour is faster, so no baseline is needed
-		s.baselines[t.Index] = baseline{}
-	}
 	if movesPlainly || t.Op == protocol.OpEncode {
 		if out := s.dispatch(t, x); out.Fault == 0 {
 			return out
