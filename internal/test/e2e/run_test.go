@@ -5,6 +5,8 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -345,12 +347,21 @@ func TestRunEndsIfItsFolderMoves(t *testing.T) {
 	first := w.train("--peers 1").await(`\| held`)
 	first.Process.Signal(syscall.SIGHUP)
 	first.finish(exitInterrupted)
+	records, _ := fs.Glob(os.DirFS(w.root), ".starling/peers/localhost/*/keeper.json")
+	opened, err := os.Open(filepath.Join(w.root, records[0])) // as by a status request that has yet to read it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
 	if err := os.Rename(w.root, w.root+"2"); err != nil {
 		t.Fatal(err)
 	}
 	w.root += "2"
 	w.start("attach", "--http=").finish(exitWorker, `localhost: its folder was moved while it trained`)
 	w.checkEnded("localhost")
+	if text, _ := io.ReadAll(opened); !strings.Contains(string(text), `"phase":"running"`) {
+		t.Errorf("the keeper has overwritten its record in place, with %s", text)
+	}
 }
 
 func TestRunPassesOverAScriptThatEndsEarly(t *testing.T) {

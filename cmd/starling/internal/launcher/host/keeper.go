@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -81,8 +80,7 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		}
 	}
 	if dir.gone() {
-		text, _ := json.Marshal(record{Phase: Failed, Starts: r.Starts, Error: goneAdvice}) //nolint:errchkjson // plain
-		return root.WriteFile(recordFile, text, 0o600)
+		return replaceRecord(root, record{Phase: Failed, Starts: r.Starts, Error: goneAdvice})
 	}
 	if r.Phase == Running || r.Phase == Interrupted {
 		return nil // the record and the crontab stay, so that the peer starts again

@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"io"
 	"io/fs"
 	"math"
@@ -42,6 +43,20 @@ type record struct {
 func (d runDir) record() (r record) {
 	_ = ReadJSON(d.path(recordFile), &r) // without one the peer is absent
 	return r
+}
+
+// replaceRecord writes the record of a folder whose path is unknown. Like WriteJSON it renames a complete file into
+// place, because a status request would take an empty record for that of a peer that has never started.
+func replaceRecord(folder *os.Root, r record) error {
+	const partFile = recordFile + ".part"
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := folder.WriteFile(partFile, text, 0o600); err != nil {
+		return err
+	}
+	return folder.Rename(partFile, recordFile)
 }
 
 // Offsets are positions in a peer's files of output. A negative one stands for the end of the file.
