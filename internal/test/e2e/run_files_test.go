@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +34,11 @@ def save(name, text, mode="w"):
     with open(name, mode) as file:
         file.write(text)
 `
+
+// twoInStep starts two peers that wait for each other, for tests that check the trained value. The steps of quickModule
+// take about 3 ms in all. The default recipe does not wait, so it would treat a peer that loses the processor for 1 ms
+// as a straggler, and the value would depend on the scheduler.
+const twoInStep = "--peers 2 --set train.recipe=dpsgd"
 
 func newQuickWorkplace(t *testing.T, script string) *workplace {
 	t.Helper()
@@ -64,17 +70,17 @@ save("results.csv", target, "a")
 	w.write("data/target", "1")
 	w.write("results.csv", "0")
 	w.write("tuned.npz", "the user's")
-	w.train("--peers 2 --detach -o tuned.npz").finish(0)
+	w.train(twoInStep + " --detach -o tuned.npz").finish(0)
 	w.start("logs", "--follow").finish(0)
 	w.start("stop").finish(0)
 	w.start("clean").finish(exitUsage, `has not been delivered`)
-	w.train("--peers 2 -o tuned.npz").finish(0, `^attached `, `the earlier tuned.npz is in .starling/replaced/`)
-	w.train("--peers 2").finish(0, `^done +run .* --fresh`)
+	w.train(twoInStep+" -o tuned.npz").finish(0, `^attached `, `the earlier tuned.npz is in .starling/replaced/`)
+	w.train(twoInStep).finish(0, `^done +run .* --fresh`)
 	w.checkFiles("out/1", "1.0 True", "results.csv", "01")
 
 	w.write("data/target", "2")
-	w.train("--peers 2").finish(0, `^changed +data/target, so a new run`, `has deleted are in .*: out/1$`)
-	w.train("--peers 2").finish(0, `^done `)
+	w.train(twoInStep).finish(0, `^changed +data/target, so a new run`, `has deleted are in .*: out/1$`)
+	w.train(twoInStep).finish(0, `^done `)
 	w.checkFiles("out/1", "", "out/2", "2.0 True", "results.csv", "012")
 }
 
@@ -120,7 +126,7 @@ with open(f"stage-{stage}", "w") as file:
 `)
 	w.write("job.sh", "set -e\nfor stage in 1 2 3; do "+w.python+" train.py $stage; done\n")
 	w.write(w.hold(), "")
-	launch := func() runCommand { return w.start("--peers=2", "--http=", "--", "sh", "job.sh") }
+	launch := func() runCommand { return w.start(strings.Fields(twoInStep + " --http= -- sh job.sh")...) }
 	run := launch().await(`^training +model 2`).await(`\| held`)
 	w.start("add", "--peers=1").finish(exitUsage, `peer-3 cannot join`)
 	run.Process.Signal(os.Interrupt)
@@ -166,12 +172,12 @@ for i in range(200):
 			random := rand.New(rand.NewPCG(seed, 78))
 			for range 2 {
 				line := []string{"project", "checked", "logs", "finished", "files"}[random.IntN(5)]
-				run := w.train("--peers 2").await("^(done|model|" + line + ") ")
+				run := w.train(twoInStep).await("^(done|model|" + line + ") ")
 				time.Sleep(time.Duration(random.ExpFloat64() * float64(100*time.Millisecond)))
 				run.Process.Kill()
 				run.Wait()
 			}
-			w.train("--peers 2").finish(0)
+			w.train(twoInStep).finish(0)
 			w.checkFiles("history", "old 1.0 True", "out/0", "new", "out/199", "new", "out/stale", "", "model-2.safetensors", "")
 			w.checkTrained("model.safetensors")
 			if kept, _ := fs.Glob(os.DirFS(w.root), ".starling/replaced/*/out/*"); len(kept) != 2 {
