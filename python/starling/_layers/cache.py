@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from torch import nn
 
 from . import absent, parameters, store
 from .copies import Recipe
@@ -63,8 +62,11 @@ class Cache:
         weights = {}
         for name in (name for name in tensors if PART not in name):
             scales = {key.partition(PART)[2]: t for key, t in tensors.items() if key.startswith(name + PART)}
-            owner = self._model.get_submodule(name.rpartition(".")[0])
-            weights[name] = parameters.like(_pattern(owner, tensors[name], scales), tensors[name])
+            if scales:
+                owner = self._model.get_submodule(name.rpartition(".")[0])
+                weights[name] = parameters.like(_quantised_pattern(owner, tensors[name], scales), tensors[name])
+            else:
+                weights[name] = parameters.plain(tensors[name])
         return weights
 
 
@@ -74,11 +76,9 @@ def _scales(weight: Any) -> dict[str, torch.Tensor]:
     return {"SCB": weight.SCB} if getattr(weight, "SCB", None) is not None else {}
 
 
-def _pattern(owner: Any, values: torch.Tensor, scales: dict[str, Any]) -> torch.Tensor:
+def _quantised_pattern(owner: Any, values: torch.Tensor, scales: dict[str, Any]) -> torch.Tensor:
     """Return a parameter without values that has the class and the scales of a stored one."""
     empty = torch.empty(0, dtype=values.dtype, device=values.device)
-    if not scales:
-        return nn.Parameter(empty, requires_grad=empty.is_floating_point())
     library = sys.modules["bitsandbytes"].nn
     owner._is_hf_initialized = True
     small = {key: absent.resident(t) for key, t in scales.items()}

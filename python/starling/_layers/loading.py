@@ -15,7 +15,6 @@ from functools import partial
 from typing import Any
 
 import torch
-from torch import nn
 
 from .._hooks import pretrained
 from .._hooks.patches import around
@@ -153,7 +152,7 @@ class Loading:
         inputs = pretrained.inputs_of(conversion)
         is_in_file = all(isinstance(t, absent.Absent) for each in inputs.values() for t in each)
         if block is not None and is_in_file and pretrained.only_renames(conversion):
-            return {target: _parameter(t, block) for target, t in _single(run()).items()}
+            return {target: parameters.plain(absent.in_layer(t, block)) for target, t in _single(run()).items()}
         for tensors in inputs.values():
             tensors[:] = map(absent.resident, tensors)
         weights = run()
@@ -167,8 +166,3 @@ class Loading:
 
 def _single(weights: dict[str, Any]) -> dict[str, Any]:
     return {name: t[0] if isinstance(t, list) else t for name, t in weights.items()}
-
-
-def _parameter(t: absent.Absent, block: Block) -> Any:
-    pattern = nn.Parameter(torch.empty(0, device=HOST), requires_grad=t.is_floating_point())
-    return parameters.like(pattern, absent.in_layer(t, block))

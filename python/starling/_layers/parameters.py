@@ -12,7 +12,7 @@ from torch import nn
 from .._devices.transfers import size_in_bytes
 from . import absent, store
 from .absent import Absent
-from .copies import Recipe
+from .copies import HOST, Recipe
 from .window import Layer
 
 _TORCH: Any = torch  # the stubs of old versions lack what this module needs
@@ -51,6 +51,11 @@ def like(p: torch.Tensor, values: torch.Tensor) -> Any:
     if getattr(new, "CB", None) is not None:  # 8 bits, until the first call
         new.CB = new.data
     return new.requires_grad_(p.requires_grad)
+
+
+def plain(values: torch.Tensor) -> Any:
+    """Return a parameter that is not quantised. It is absent if the values are."""
+    return like(nn.Parameter(torch.empty(0, device=HOST), requires_grad=values.is_floating_point()), values)
 
 
 def convert(owner: nn.Module, p: torch.Tensor, change: Callable[[torch.Tensor], torch.Tensor]) -> bool:

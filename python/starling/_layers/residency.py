@@ -46,23 +46,27 @@ def available(device: torch.device) -> float:
 
 def absent_with(stack: Stack, device: torch.device) -> list[Block]:
     """Return the layers of all models that must be absent if one comes to a device."""
-    plan = plan_of(device, stack)
+    return _absent_in(plan_of(device, stack), stack)
+
+
+def _absent_in(plan: Plan, stack: Stack) -> list[Block]:
     store.Failures.whole = max(store.Failures.whole, plan.whole)
     if not stack.obstacle or budget.given():
-        return plan.absent_under(plan.limit(held(device)))
-    if plan.least > (room := available(device)):  # it still gets its chance, as without Starling
+        return plan.absent_under(plan.limit(held(plan.device)))
+    if plan.least > (room := available(plan.device)):  # it still gets its chance, as without Starling
         print(f"starling: {plan.shortage(room)}", file=sys.stderr)
     return []
 
 
 def admit(model: nn.Module, stack: Stack) -> list[Block]:
     """Make room for a model that is about to be loaded. Return its layers that must be absent."""
-    blocks = absent_with(stack, stack.device)
+    plan = plan_of(stack.device, stack)
+    blocks = _absent_in(plan, stack)
     for block in blocks:
         if block not in stack.blocks:
             block.evict(stack.device)
     if stack.device.type == "cpu":
-        budget.spare_heap(plan_of(stack.device, stack).whole)
+        budget.spare_heap(plan.whole)
     _stacks[model] = stack
     parameters.watch_replacements(_release_replaced)
     return [block for block in blocks if block in stack.blocks]
