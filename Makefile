@@ -124,10 +124,6 @@ launcher-soak: ## train an unedited script over ssh with faults for SOAK (1h), f
 compare: ## update the recipe comparison in docs/lab/RECIPE-BENCHMARKS.md (about eight minutes; resumable)
 	scripts/compare.sh
 
-.PHONY: speedup
-speedup: build ## measure how much sooner several peers finish, with options in SPEEDUP (hours; resumable)
-	$(PYTHON) -m benchmarks.speedup $(SPEEDUP)
-
 .PHONY: plots
 plots: ## redraw the plots of docs/lab/ALGORITHMS.md
 	scripts/recipe-plots.sh

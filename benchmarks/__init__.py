@@ -1,6 +1,6 @@
 """Benchmarks of Starling. Run one from the root of the clone: python3 -m benchmarks.NAME --help
 
-They measure the clone's Python package and use its examples, so neither has to be installed.
+They measure the clone's Python package, so it does not have to be installed.
 """
 
 import sys
@@ -9,4 +9,3 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 
 sys.path.insert(0, str(ROOT / "python"))
-sys.path.append(str(ROOT / "python/examples"))

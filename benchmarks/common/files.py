@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 
 def source_text() -> bytes:
@@ -20,6 +21,11 @@ def save(path: Path, result: Any) -> None:
     """Write a JSON file atomically."""
     path.with_suffix(".part").write_text(json.dumps(result))
     path.with_suffix(".part").replace(path)
+
+
+def named(folder: Path, *key: object) -> Path:
+    """Return the JSON file for the result of a run."""
+    return folder / (quote("-".join(map(str, key)), safe="=") + ".json")
 
 
 def stored(path: Path, run: Callable[[], Any]) -> Any:

@@ -34,12 +34,11 @@ def address(host: int) -> str:
     return f"10.0.0.{host + 1}"
 
 
-def limited(host: int, mbit: float, downlink: bool = True) -> list[str]:
-    """Limit a host's uplink and by default its downlink, and return the prefix of a command that runs there."""
+def limited(host: int, mbit: float) -> list[str]:
+    """Limit a host's uplink and downlink, and return the prefix of a command that runs there."""
     bucket = f"root tbf rate {mbit:g}mbit burst 256k latency 100ms"
     _configure(f"tc -n n{host} qdisc replace dev {DEVICE} {bucket}")
-    if downlink:
-        _configure(f"tc qdisc replace dev v{host} {bucket}")
+    _configure(f"tc qdisc replace dev v{host} {bucket}")
     return ["ip", "netns", "exec", f"n{host}"]
 
 

@@ -15,17 +15,14 @@ import peft
 import torch
 import transformers
 from starling.huggingface import MeshCallback
-from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
+from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
 from torch.nn.utils.rnn import pad_sequence
 
-from benchmarks.common.files import source_text
-from benchmarks.common.finetune import MODEL
-from benchmarks.links import POWER_RANK
+from benchmarks.common import finetune
 from benchmarks.typical.plan import MICRO_BATCHES, ROWS, STARLING, Job
 
-# Short rows and a small vocabulary leave the cores to the exchange. The lengths vary as those of real examples do.
+# Short rows leave the cores to the exchange. The lengths vary as those of real examples do.
 MEDIAN_TOKENS, SPREAD, MAX_TOKENS = 8, 0.4, 24
-VOCABULARY = 2000
 HELD_OUT = 200  # rows
 
 
@@ -37,13 +34,7 @@ def collate(rows: list[Any]) -> dict[str, Any]:
 
 def load(seed: int, rank: int) -> tuple[Any, list[Any], list[Any]]:
     """Return distilgpt2 with adapters, and rows of Go source to train on and to hold out."""
-    words = " ".join(source_text().decode(errors="replace").split())
-    tokens: Any = torch.tensor(transformers.AutoTokenizer.from_pretrained(MODEL)(words, verbose=False).input_ids)
-    common = tokens.bincount().topk(VOCABULARY).indices
-    known, tokens = tokens[torch.isin(tokens, common)].unique(return_inverse=True)
-    model = transformers.AutoModelForCausalLM.from_pretrained(MODEL, resid_pdrop=0.0, embd_pdrop=0.0, attn_pdrop=0.0)
-    embeddings = model.get_input_embeddings().weight.detach()[known]
-    model.resize_token_embeddings(VOCABULARY).weight.data.copy_(embeddings)
+    model, tokens = finetune.load()
     torch.manual_seed(0)
     windows = tokens.unfold(0, MAX_TOKENS, MAX_TOKENS)
     lengths = (MEDIAN_TOKENS * torch.empty(len(windows)).log_normal_(0, SPREAD)).round().clamp(min=3)
@@ -83,20 +74,13 @@ class Pacer:
 
 
 class Compression(transformers.TrainerCallback):
-    """Gives DDP one of its hooks."""
+    """Makes DDP send float16."""
 
-    def __init__(self, trainer: Any, system: str) -> None:
+    def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
-        self._system = system
 
     def on_train_begin(self, *_: Any, **__: Any) -> None:
-        register = self._trainer.model_wrapped.register_comm_hook
-        power: Any = powerSGD_hook
-        if self._system == "ddp-fp16":
-            register(None, default_hooks.fp16_compress_hook)
-        elif self._system == "ddp-powersgd":
-            state = power.PowerSGDState(None, POWER_RANK, start_powerSGD_iter=2, orthogonalization_epsilon=1e-8)
-            register(state, power.powerSGD_hook)
+        self._trainer.model_wrapped.register_comm_hook(None, default_hooks.fp16_compress_hook)
 
 
 class Usage(transformers.TrainerCallback):
@@ -116,17 +100,17 @@ class Usage(transformers.TrainerCallback):
 
 
 def arguments_of(job: Job) -> Any:
+    rows = 1 if job.system == "ddp" else ROWS
     return transformers.TrainingArguments(
         "out",
         seed=job.seed,
         max_steps=job.steps,
         warmup_steps=job.steps // 10,
         learning_rate=2e-4,
-        per_device_train_batch_size=ROWS,
-        gradient_accumulation_steps=MICRO_BATCHES // int(os.environ.get("WORLD_SIZE", "1")),
+        per_device_train_batch_size=rows,
+        gradient_accumulation_steps=MICRO_BATCHES * ROWS // rows // int(os.environ.get("WORLD_SIZE", "1")),
         remove_unused_columns=False,
         ddp_find_unused_parameters=False,
-        ddp_bucket_cap_mb=1024 if job.system == "ddp-powersgd" else None,  # under gloo, several buckets can cross
         save_strategy="no",
         report_to=[],
         disable_tqdm=True,
@@ -141,7 +125,7 @@ def main(job: Job) -> None:
     if job.system in STARLING:
         trainer.add_callback(MeshCallback(share_rows=None if job.system == "starling" else False))
     elif job.system != "alone":
-        trainer.add_callback(Compression(trainer, job.system))
+        trainer.add_callback(Compression(trainer))
     trainer.train()
     result = {
         "began": pacer.starts[0],

@@ -19,7 +19,6 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import fmean, harmonic_mean, median
-from urllib.parse import quote
 
 from benchmarks import ROOT
 from benchmarks.common import agents, files
@@ -33,7 +32,7 @@ HALVES = {"development": DEVELOPMENT, "validation": VALIDATION}
 
 def measure(workload: str, arm: str, seed: int, options: argparse.Namespace) -> Result:
     """Return the worst score among the peers of one run, and their saving."""
-    path = options.results / (quote("-".join([workload, arm, *options.set, str(seed)]), safe="=") + ".json")
+    path = files.named(options.results, workload, arm, *options.set, seed)
     if not path.exists():
         is_alone = arm == "alone"
         results = runs.alone(workload, seed) if is_alone else runs.together(workload, seed, runs.ARMS[arm], options)

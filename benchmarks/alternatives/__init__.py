@@ -1,1 +1,0 @@
-"""Starling beside DistributedDataParallel and hivemind."""

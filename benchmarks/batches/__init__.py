@@ -1,1 +1,0 @@
-"""Measures peers that share each batch."""

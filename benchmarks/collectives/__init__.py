@@ -1,1 +1,0 @@
-"""The time of DDP, PowerSGD and DiLoCo on shaped links."""

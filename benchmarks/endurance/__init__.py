@@ -1,1 +1,0 @@
-"""Memory and loss during a long run."""

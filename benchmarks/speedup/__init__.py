@@ -1,1 +1,0 @@
-"""How much sooner several peers finish than one machine."""
