@@ -126,12 +126,13 @@ func (j *Job) recordStability(done protocol.Trained, before float64) {
 	j.countHold(done.Steps)
 }
 
-// Stability returns what the gain may have done to the latest block.
+// Stability returns what the gain may have done to the latest block. A shared step is never unstable: it has no gain,
+// and its change may be the copy of another peer's model.
 func (j *Job) Stability() protocol.Stability {
 	switch {
 	case j.suspect == 0:
 		return protocol.AsWritten
-	case j.curvature.exploded:
+	case j.curvature.exploded && !j.Shares():
 		return protocol.Unstable
 	}
 	return protocol.Raised

@@ -77,6 +77,19 @@ func TestADivergenceHalvesTheRaisedRateForGood(t *testing.T) {
 	}
 }
 
+func TestASharedStepIsNeverUnstable(t *testing.T) {
+	j := allowing(0, 3, 3)
+	train(j, following)
+	j.curvature.exploded = true
+	if j.Stability() != protocol.Unstable {
+		t.Fatalf("stability %d after an update that has exploded", j.Stability())
+	}
+	j.shared = j.position
+	if j.Stability() != protocol.Raised {
+		t.Errorf("stability %d after a shared step that has copied another model", j.Stability())
+	}
+}
+
 // covering returns one of three peers that lacks all eight parts, and whose neighbours report a coverage.
 func covering(theirs protocol.Coverage) *Job {
 	j := among(1, 1)

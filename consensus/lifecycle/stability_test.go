@@ -1,6 +1,7 @@
 package lifecycle_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -70,6 +71,57 @@ func TestARunThatDivergesUnderTheGainContinuesWithLess(t *testing.T) {
 			if r.loss() > 1.3*lone.loss() || sooner < 1.5 || r.status["p0"].Holds.By[job.ByDivergence] == 0 {
 				t.Errorf("%s, factor %v: loss %.3f, alone %.3f; %.2f times sooner; held back by %v", recipe, factor,
 					r.loss(), lone.loss(), sooner, r.status["p0"].Holds)
+			}
+		}
+	}
+}
+
+// spoiled is a bowl that diverges once, in its first step from a position on.
+type spoiled struct {
+	*bowl
+	from float64
+}
+
+func (f *spoiled) Step(x []float32) (float32, error) {
+	if f.positions[len(f.positions)-1] < f.from {
+		return f.bowl.Step(x)
+	}
+	f.from = math.Inf(1)
+	return float32(math.NaN()), nil
+}
+
+// The peer's own last steps and its neighbours' replicas can both be far older than its estimate.
+func TestADivergenceTakesBackFewSteps(t *testing.T) {
+	const stall, stallSteps, maxLost = 100, 80, 30
+	for name, c := range map[string]struct {
+		peers int
+		from  float64
+		begin func(*run)
+	}{
+		"after its own pause":      {3, 270, func(r *run) { r.Delay("p0", stallSteps*stepTime) }},
+		"while a neighbour pauses": {2, 230, func(r *run) { r.Pause("p1") }},
+	} {
+		for _, recipe := range gaining {
+			divergences := 0
+			r := newRun(t, recipe, 1000, equal(c.peers), func(r *run) {
+				r.config.Peers[0].Trainer = &spoiled{r.bowls[0], c.from}
+				r.config.Observe = func(_ consensus.Time, _ consensus.Peer, _ consensus.Event, effects []consensus.Effect) {
+					for _, effect := range effects {
+						if _, ok := effect.(consensus.Diverged); !ok {
+							continue
+						}
+						divergences++
+						if m := r.Machine("p0"); m.Position()-m.ModelPosition() > maxLost {
+							t.Errorf("%s, %s: the model returns from %.0f to %.0f", recipe, name, m.Position(), m.ModelPosition())
+						}
+					}
+				}
+			})
+			r.runSteps(stall)
+			c.begin(r)
+			r.runSteps(stall + 2*stallSteps)
+			if divergences != 1 {
+				t.Errorf("%s, %s: %d divergences", recipe, name, divergences)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -60,6 +61,24 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		o, err := TryJob(root)
 		if err != nil || len(o.Findings) > 0 {
 			t.Errorf("seed %d, in which %s: %v, %v", root, cause, o.Findings, err)
+		}
+	}
+}
+
+// A peer returns from a hang just as the others begin to share steps again. Its first shared step copies their model.
+// Few lengths of the hang meet that moment, and they change with the timing of shared steps, so a study tries many.
+func TestAPeerThatCopiesAModelAfterAHangKeepsIt(t *testing.T) {
+	testkit.Numerical(t)
+	const root, millisecond = 1952885, consensus.Second / 1000
+	for ms := testkit.Scale(6080, 5000); ms <= testkit.Scale(6240, 7000); ms += 20 {
+		j, err := drawJob(root)
+		if err != nil || len(j.faults) != 2 || j.faults[1].kind != faultHang {
+			t.Fatalf("job %v: %v", j, err)
+		}
+		j.faults[1].length = consensus.Duration(ms) * millisecond
+		o, err := runJob(t.Context(), j, nil)
+		if err != nil || len(o.Findings) > 0 {
+			t.Errorf("a hang of %d ms: %v, %v", ms, o.Findings, err)
 		}
 	}
 }

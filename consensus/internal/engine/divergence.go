@@ -83,13 +83,13 @@ func (m *Machine) suspectsDonor() bool {
 }
 
 // rollBack discards a diverged block and trains again, or stops the peer if no tries remain.
-func (m *Machine) rollBack(d protocol.Diverged, steps int) {
-	earlier, position := m.guard.fallback.Take()
-	if earlier == nil { // a script must not fail because of the gain
+func (m *Machine) rollBack(d protocol.Diverged, done protocol.Trained) {
+	earlier, position := m.guard.fallback.Take(m.Position())
+	if done.Stability == protocol.AsWritten { // a script must not fail because of the gain
 		m.guard.failures.Add()
 	}
-	d.Steps, d.Tries = m.Steps()+uint64(steps), m.guard.failures.Tries()
-	m.Emit(protocol.Lost{Round: m.Round(), Steps: steps, Reason: protocol.ReasonDiverged})
+	d.Steps, d.Tries = m.Steps()+uint64(done.Steps), m.guard.failures.Tries()
+	m.Emit(protocol.Lost{Round: m.Round(), Steps: done.Steps, Reason: protocol.ReasonDiverged})
 	m.Emit(d)
 	switch replicas := m.replicas(); {
 	case d.Tries == 0:
@@ -110,7 +110,16 @@ func (m *Machine) rollBack(d protocol.Diverged, steps int) {
 	case m.shares: // the replicas are from before the shared steps
 		m.MoveTo(m.block.Origin())
 	default:
-		m.MoveTo(m.meanOf(replicas))
+		m.MoveTo(m.unlessLagging(m.meanOf(replicas), done.Advance))
 	}
 	m.BeginBlock()
+}
+
+// unlessLagging returns x, or the origin of the block if x lacks much of its training. The replicas of neighbours that
+// have paused, or have not published since the shared steps, can be as old as the run.
+func (m *Machine) unlessLagging(x Point, advance float64) Point {
+	if health.Lags(x.Position, m.block.position, advance, 0) {
+		return m.block.Origin()
+	}
+	return x
 }

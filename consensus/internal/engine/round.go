@@ -107,7 +107,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		}
 	}
 	if fault != nil {
-		m.rollBack(*fault, done.Steps)
+		m.rollBack(*fault, done)
 		return
 	}
 	if m.coder == nil {

@@ -89,7 +89,7 @@ func (v *Vector) first(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	v.advance(now)
 	v.inFlight = false
 	v.stability = done.Stability
-	if earlier, position := v.fallback.Take(); earlier != nil {
+	if earlier, position := v.fallback.Take(v.Position()); earlier != nil {
 		v.params = earlier
 		v.placeAll(position)
 	}
