@@ -135,6 +135,9 @@ func (n *Node) scriptData(share consensus.Share) *remote.Data {
 		return d
 	}
 	if parts := len(n.config.Data.Partitions); parts > 0 {
+		if n.config.Data.Partitions[0].Partition == "all" {
+			return &remote.Data{Shards: []int{0}, Of: 1, Batch: 1}
+		}
 		return &remote.Data{Shards: []int{n.config.Data.Index}, Of: parts, Batch: 1}
 	}
 	list := slices.Sorted(slices.Values(n.members.List()))

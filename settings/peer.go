@@ -84,7 +84,8 @@ func (l Link) IsZero() bool { return l == Link{} }
 // Partition selects the training samples that a peer gets.
 type Partition struct {
 	// Partition is the method, which must be the same for all peers: iid (the default), dirichlet (each class is
-	// divided in random proportions) or shards (each peer gets a few slices of the samples sorted by class).
+	// divided in random proportions), shards (each peer gets a few slices of the samples sorted by class) or all (each
+	// peer gets all samples, which shared batches need).
 	Partition PartitionKind `yaml:"partition,omitempty"`
 	// Alpha is the concentration of dirichlet: 0.1 leaves most peers without most classes, and 100 is nearly iid.
 	Alpha float64 `yaml:"alpha,omitempty" jsonschema:"minimum=0.001,maximum=1000000"`

@@ -14,8 +14,8 @@ import (
 // minPartition is the smallest number of samples that a peer gets from a Dirichlet partition.
 const minPartition = 16
 
-// Distribute partitions the samples among peers, and returns one subset for each element of parts. The subsets are
-// disjoint and cover all samples. The result is the same on every machine.
+// Distribute partitions the samples among peers, and returns one subset for each element of parts. The subsets cover
+// all samples, and are disjoint unless the kind is all. The result is the same on every machine.
 func Distribute(all Subset, parts []Partition, root uint64) ([]Subset, error) {
 	subsets, err := distribute(all, parts, root)
 	return subsets, Unusable(err)
@@ -34,6 +34,9 @@ func distribute(all Subset, parts []Partition, root uint64) ([]Subset, error) {
 			return nil, fmt.Errorf("peer %d has another partition, alpha or pieces than peer 0: "+
 				"they must be equal for all peers", i)
 		}
+	}
+	if first.kind() == "all" {
+		return slices.Repeat([]Subset{all}, len(parts)), nil
 	}
 	p := partitioner{all: all, assigned: make([][]int32, len(parts)), order: seed.Stream(root, "deal")}
 	if err := p.assign(first); err != nil {

@@ -198,6 +198,20 @@ func TestPartitionsSkewClasses(t *testing.T) {
 	}
 }
 
+func TestPartitionAllGivesEveryPeerAllSamples(t *testing.T) {
+	t.Parallel()
+	split := digits(t)
+	subsets, err := data.Distribute(split.Train, peers(3, data.Partition{Kind: "all"}), 1)
+	if err != nil || len(subsets) != 3 {
+		t.Fatal(len(subsets), err)
+	}
+	for i, subset := range subsets {
+		if !slices.Equal(prints(subset), prints(split.Train)) {
+			t.Errorf("peer %d has %d samples, or another order, want all %d", i, subset.Len(), split.Train.Len())
+		}
+	}
+}
+
 func TestDealRefuses(t *testing.T) {
 	t.Parallel()
 	split := digits(t)
@@ -217,6 +231,7 @@ func TestDealRefuses(t *testing.T) {
 		"2000 pieces of 1437 samples": peers(1000, data.Partition{Kind: "shards"}),
 		"unknown partition \"dir\"":   peers(2, data.Partition{Kind: "dir"}),
 		"alpha 0 of":                  peers(2, data.Partition{Kind: "dirichlet"}),
+		"remove only_classes":         peers(2, data.Partition{Kind: "all", OnlyClasses: []string{"7"}}),
 		"pieces -1":                   peers(2, data.Partition{Kind: "shards", Pieces: -1}),
 	} {
 		_, err := data.Distribute(split.Train, parts, 1)
