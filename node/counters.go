@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 )
@@ -38,6 +39,8 @@ type Standing struct {
 	Size int `json:"parameters,omitempty"`
 	// Figures holds the last value of each figure that a script has logged. Its loss is that of the last block.
 	Figures map[string]observe.Number `json:"figures,omitempty"`
+	// Sharing counts the steps among Trained that had a sum of gradients.
+	Sharing summing.Totals `json:"sharing,omitzero"`
 }
 
 // Overloaded reports whether paced steps took more than 1.3 times their scheduled duration.
@@ -54,6 +57,7 @@ func (n *Node) Standing() Standing {
 	sent, _ := n.Traffic()
 	s.Sent = uint64(sent)
 	s.Links = len(n.mesh.Stats().Neighbours)
+	s.Sharing = n.hub.Totals()
 	return s
 }
 

@@ -262,6 +262,7 @@ func (s *supervisor) total(vertex int) node.Standing {
 		sum.Asked += status.Asked
 		sum.Late += status.Late
 		sum.Sent += status.Sent
+		sum.Sharing = sum.Sharing.Plus(status.Sharing)
 	}
 	return sum
 }
@@ -274,6 +275,7 @@ func (s *supervisor) counters() *testnet.Tally {
 		t.Add(id, testnet.Sums{
 			Steps: status.Trained, Lost: status.Lost, Rounds: status.Rounds, Passes: status.Passes,
 			Waited: consensus.Duration(status.Waited), Influence: status.Influence, Suspects: status.Suspects,
+			Sharing: status.Sharing,
 		})
 	}
 	return t
@@ -302,13 +304,15 @@ func (s *supervisor) result() (testnet.Result, error) {
 		result.SentBytes += total.Sent
 		result.Overloaded = result.Overloaded || total.Overloaded()
 	}
+	if s.task == nil {
+		results.EvaluateScript(&result, s.figures(), s.models)
+		result.Script.Diverged = s.network.(scripted).diverged()
+	}
 	s.counters().Fill(&result, consensus.Duration(s.polledAt), live)
 	result.Usage, result.Orders = s.usage.result(), s.orders
 	result.Final = s.final
 	result.TimeToTarget = s.deployment.plan.Stop.Reached(s.readings)
 	if s.task == nil {
-		results.EvaluateScript(&result, s.figures(), s.models)
-		result.Script.Diverged = s.network.(scripted).diverged()
 		return result, nil
 	}
 	return result, results.Evaluate(&result, s.task, s.estimates())

@@ -64,7 +64,7 @@ func (p *Plan) Coded() bool { return p.Train.Options().Coded() }
 type Member struct {
 	Name    string
 	Compute pace.Distribution
-	Link    settings.Link // of the virtual runtime, or of a peer with a script
+	Link    settings.Link
 	Data    data.Partition
 }
 
@@ -135,11 +135,18 @@ func (p *Plan) Slow() []bool {
 
 // Result returns a result that names the run and has no measurements yet.
 func (p *Plan) Result() results.Result {
-	return results.Result{
+	r := results.Result{
 		Fragments: p.Options.Fragmented(),
 		Recipe:    p.Recipe, Seed: p.Seed, Sweep: p.Sweep, Tuned: p.Tuned,
 		Runtime: string(p.Runtime), Peers: len(p.Members),
 	}
+	if p.Train.Batches.MayShare() {
+		r.SharedRatio = new(0.0)
+		if !p.Clocked() {
+			r.NotShared = "train.batches applies only to a run with a clock; set train.goal: sooner"
+		}
+	}
+	return r
 }
 
 // RuntimeName selects how a network is run.

@@ -19,7 +19,7 @@ func (r *Report) csv() []byte {
 	}
 	header = append(header, results.FirstMetrics()...)
 	header = append(header, "recall", "model_hash", "overloaded", "orders")
-	text := []byte(spreadsheet.Line(slices.Concat(header, results.LaterMetrics(), []string{"figures"})...))
+	text := []byte(spreadsheet.Line(slices.Concat(header, results.LaterMetrics(), []string{"figures", shared.metric})...))
 	for _, one := range r.runs() {
 		text = append(text, spreadsheet.Line(one.row()...)...)
 	}
@@ -59,7 +59,7 @@ func (r *run) row() []string {
 		recall[class] = strconv.FormatFloat(value, 'g', -1, 64)
 	}
 	row = append(row, pairs(recall), result.ModelHash, strconv.FormatBool(result.Overloaded), strconv.Itoa(result.Orders))
-	return append(append(row, results.LaterFields(result)...), figuresField(result.Script))
+	return append(append(row, results.LaterFields(result)...), figuresField(result.Script), sharedField(result))
 }
 
 func pairs(of map[string]string) string {

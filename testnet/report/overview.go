@@ -107,7 +107,7 @@ func (b *build) byRecipe(recipes []string) *Table {
 		lowest := math.MaxFloat64
 		for _, s := range g.finished() {
 			at, cost := 1+slices.Index(recipes, s.recipe), s.cost(shown)
-			if row[at] = text(s); cost < lowest {
+			if row[at] = text(s) + s.sharedMark(); cost < lowest {
 				best, lowest = nil, cost
 			}
 			if cost == lowest && len(g.finished()) > 1 {

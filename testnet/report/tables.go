@@ -16,6 +16,9 @@ func (g *group) tables() []Table {
 		return nil
 	}
 	all := []Table{g.results()}
+	if t := g.wholeBatches(); t.Rows != nil {
+		all = append(all, t)
+	}
 	if g.repeated() && g.targeted() {
 		all = append(all, g.targets())
 	}
@@ -105,6 +108,8 @@ var (
 	stepRate  = column{"steps_per_s", "steps/s", rough}
 	waits     = column{"waiting_ratio", "waiting", percent}
 	influence = column{"influence_min_share", "influence", results.Percentage}
+	shared    = column{"shared_ratio", "shared", percent}
+	duration  = column{"time_s", "duration", seconds}
 )
 
 // columns returns the main metrics of the group's task.
@@ -114,7 +119,7 @@ func (g *group) columns() []column {
 		all = append(all, toTarget)
 	}
 	if g.scripted() {
-		return append(slices.Concat(all, g.figureColumns()), stepRate, waits, influence)
+		return slices.Concat(all, g.figureColumns(), g.paceColumns())
 	}
 	if len(g.classes()) > 0 {
 		all = append(all, accuracy, worstPeer)
@@ -126,7 +131,15 @@ func (g *group) columns() []column {
 	}) {
 		all = append(all, column{"rmse", "rmse", figure})
 	}
-	return append(all, stepRate, waits, influence)
+	return append(all, g.paceColumns()...)
+}
+
+// paceColumns returns the main metrics that do not depend on the task.
+func (g *group) paceColumns() []column {
+	if g.asksToShare() {
+		return []column{stepRate, waits, influence, shared, duration}
+	}
+	return []column{stepRate, waits, influence}
 }
 
 // results is the table of final metrics.
@@ -146,6 +159,9 @@ func (g *group) results() Table {
 	}
 	if g.targeted() {
 		t.Note = "Target: " + g.goal() + ". " + t.Note
+	}
+	if g.asksToShare() {
+		t.Note += " " + sharingNote
 	}
 	if g.repeated() {
 		t.Caption += ": median and range over seeds"

@@ -108,6 +108,10 @@ func (f *figures) pairs(v *GroupView, g *group, name string) error {
 	} {
 		var without []string
 		for i, s := range g.series {
+			if one.kind == "waits" && s.mostlyShares() {
+				v.Missing = append(v.Missing, s.recipe+": waiting between peers is not shown: waits for sums are not logged.")
+				continue
+			}
 			m := one.matrix(s)
 			if m == nil {
 				without = append(without, s.recipe)

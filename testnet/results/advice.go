@@ -11,7 +11,7 @@ import (
 
 // writeAdvice suggests settings based on the results.
 func (s *Summary) writeAdvice(w io.Writer) error {
-	_, err := io.WriteString(w, s.suspectAdvice()+s.scalingAdvice()+s.scriptAdvice())
+	_, err := io.WriteString(w, s.sharingAdvice()+s.suspectAdvice()+s.scalingAdvice()+s.scriptAdvice())
 	return err
 }
 

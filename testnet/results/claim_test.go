@@ -84,7 +84,7 @@ func TestLaterMetricsAreTheLastColumns(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := slices.Index(rows[0], "overloaded") + 1
-	if want := []string{"0.1", "8", "0.25", ""}; !slices.Equal(rows[1][at:], want) {
+	if want := []string{"0.1", "8", "0.25", "", ""}; !slices.Equal(rows[1][at:], want) {
 		t.Errorf("%v are %q, want %q", rows[0][at:], rows[1][at:], want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/batches/summing"
 )
 
 // Tally accumulates the counters of one run. A runtime feeds it single events with Observe or totals with Add. It is
@@ -31,6 +32,8 @@ type Sums struct {
 	Influence []consensus.Influence
 	// Suspects are the neighbours that the peer's mixes reported.
 	Suspects []consensus.Peer
+	// Sharing counts those of Steps that had a sum of gradients.
+	Sharing summing.Totals
 }
 
 // NewTally returns empty counters for the given number of peers.
@@ -75,6 +78,7 @@ func (m *Tally) Add(self consensus.Peer, s Sums) {
 	m.total.Lost += s.Lost
 	m.total.Rounds += s.Rounds
 	m.total.Waited += s.Waited
+	m.total.Sharing = m.total.Sharing.Plus(s.Sharing)
 	m.total.Passes = max(m.total.Passes, s.Passes)
 	m.steps[self] += s.Steps
 	m.maxSteps = max(m.maxSteps, m.steps[self])
@@ -102,13 +106,14 @@ func (m *Tally) Fill(r *Result, length consensus.Duration, live []consensus.Peer
 	defer m.mu.Unlock()
 	seconds := float64(length) / float64(consensus.Second)
 	r.Time = seconds
-	r.Steps = m.total.Steps
+	r.Steps = m.total.batches()
 	r.GradientsLost = m.total.Lost
 	r.Passes = m.total.Passes
 	if seconds > 0 {
-		r.StepRate = float64(m.total.Steps) / seconds
-		r.WaitingRatio = float64(m.total.Waited) / float64(length) / float64(m.peers)
+		r.StepRate = float64(r.Steps) / seconds
+		r.WaitingRatio = float64(m.total.Waited+m.total.Sharing.Waited) / float64(length) / float64(m.peers)
 	}
+	m.total.fillSharing(r)
 	if m.total.Rounds > 0 {
 		r.RoundTime = seconds * float64(m.peers) / float64(m.total.Rounds)
 	}

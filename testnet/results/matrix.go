@@ -148,6 +148,13 @@ func (s *Summary) panels() []panel {
 			return fmt.Sprintf("%.3f (%s)", recall, class)
 		}})
 	}
+	if s.asksToShare() {
+		all = append(all,
+			panel{"steps whose batches the peers shared, median over seeds", s.sharedCell},
+			panel{"seconds to the end of the job or to the time limit, median over seeds", func(group []int) string {
+				return fmt.Sprintf("%.1f", Median(s.Runs, group, "time_s"))
+			}})
+	}
 	for _, key := range s.tuned() {
 		all = append(all, panel{key + ", as tuned", func(group []int) string { return s.Runs[group[0]].Tuned[key] }})
 	}

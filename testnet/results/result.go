@@ -73,6 +73,11 @@ type Result struct {
 	Overloaded bool `json:"overloaded,omitempty"`
 	// Orders is the number of actions from the dashboard or the keyboard. The manifest does not reproduce such a run.
 	Orders int `json:"orders,omitempty"`
+	// SharedRatio is the fraction of the peers' steps whose batches they divided. It is nil unless train.batches asks
+	// for that. Steps counts a shared batch once, and WaitingRatio includes the wait for its sum.
+	SharedRatio *float64 `json:"shared_ratio,omitempty"`
+	// NotShared says why the last of the other steps was not shared. It is empty if nearly all were.
+	NotShared string `json:"not_shared,omitempty"`
 }
 
 // Final holds the model metrics of Result for the models after the final average.
@@ -99,14 +104,14 @@ type Usage struct {
 }
 
 // Metrics lists the names that expectations may use, besides FinalModels and recall/CLASS.
-func Metrics() []string { return slices.Concat(FirstMetrics(), LaterMetrics()) }
+func Metrics() []string { return append(slices.Concat(FirstMetrics(), LaterMetrics()), sharedRatio) }
 
-// LaterMetrics lists the metrics that are the last columns of a CSV file, so that released columns keep their places.
+// LaterMetrics lists metrics that are late columns of a CSV file, so that released columns keep their places.
 func LaterMetrics() []string {
 	return []string{"influence_min_share", "iterations", "iteration_s", "iterations_to_target"}
 }
 
-// FirstMetrics lists the metrics that are not among LaterMetrics.
+// FirstMetrics lists the metrics that a CSV file has before LaterMetrics.
 func FirstMetrics() []string {
 	return []string{
 		"time_to_target_s", "steps_total", "steps_per_s", "round_s", "waiting_ratio", "accuracy", "accuracy_min",
@@ -173,6 +178,9 @@ func (r *Result) Metric(name string) (float64, bool) {
 		return float64(r.Passes), true
 	case "time_s":
 		return r.Time, true
+	}
+	if name == sharedRatio {
+		return r.sharedRatio(), true
 	}
 	if value, ok := r.Usage.metric(name); ok {
 		return value, true

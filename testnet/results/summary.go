@@ -50,9 +50,11 @@ func (s *Summary) WriteCSV(w io.Writer) error {
 	for _, name := range figures {
 		header = append(header, FigurePrefix+name)
 	}
+	header = append(header, sharedRatio)
 	text := []byte(spreadsheet.Line(header...))
 	for i := range s.Runs {
 		row := append(s.Runs[i].row(classes, keys, tuned), s.Runs[i].figureFields(figures)...)
+		row = append(row, s.Runs[i].sharedField())
 		text = append(text, spreadsheet.Line(row...)...)
 	}
 	_, err := w.Write(text)

@@ -45,8 +45,11 @@ func (s *Summary) writeLines(w io.Writer) error {
 	} else if !s.isClassification() {
 		quality = []string{"loss", "rmse"}
 	}
-	header := slices.Concat([]string{strings.Repeat(" ", width)}, quality,
-		[]string{"steps/s", "waiting", "influence", "to target", ""})
+	header := slices.Concat([]string{strings.Repeat(" ", width)}, quality, []string{"steps/s", "waiting", "influence"})
+	if s.asksToShare() {
+		header = append(header, "shared")
+	}
+	header = append(header, "to target", "")
 	fmt.Fprintln(table, strings.Join(header, "\t"))
 	for _, group := range groups(s.Runs) {
 		fmt.Fprintln(table, s.line(group, width))
@@ -96,8 +99,11 @@ func (s *Summary) line(group []int, width int) string {
 		fmt.Sprintf("%.0f", of("steps_per_s")),
 		fmt.Sprintf("%.0f %%", 100*of("waiting_ratio")),
 		Percentage(of("influence_min_share")),
-		s.timeTo(group),
 	)
+	if s.asksToShare() {
+		cells = append(cells, s.sharedCell(group))
+	}
+	cells = append(cells, s.timeTo(group))
 	if s.overloaded(group) {
 		cells[len(cells)-1] += " (overloaded)"
 	}

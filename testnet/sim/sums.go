@@ -43,6 +43,14 @@ func (n *Network) Division(name consensus.Peer) protocol.Division {
 	return protocol.Division{}
 }
 
+// Sharing returns how much a running peer has shared since its last start.
+func (n *Network) Sharing(name consensus.Peer) summing.Totals {
+	if p := n.lookup(name); p != nil && p.sums != nil {
+		return p.sums.machine.Totals()
+	}
+	return summing.Totals{}
+}
+
 // updateView runs after each step of the lifecycle.
 func (n *Network) updateView(p *peer) {
 	if p.sums == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/batches/summing"
 	"github.com/starling-ml/starling/testnet/attack"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/results"
@@ -62,6 +63,7 @@ type simulation struct {
 	subsets   []data.Subset   // by vertex
 	trainers  []train.Trainer // by vertex, on unpoisoned data
 	attackers map[consensus.Peer]bool
+	sharing   map[consensus.Peer]summing.Totals // since each peer's start, as far as the tally has them
 	readings  []results.Reading
 	reached   *float64       // when the target was met
 	stoppedAt consensus.Time // when training stopped; 0 before
@@ -89,6 +91,7 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 		p.Options, weighs = p.Train.Weigh(p.Options)
 	}
 	r := &simulation{plan: p, task: loaded, tally: results.NewTally(len(p.Members))}
+	r.sharing = map[consensus.Peer]summing.Totals{}
 	r.attackers = map[consensus.Peer]bool{}
 	for i, attacks := range p.Attackers() {
 		r.attackers[consensus.Peer(p.Members[i].Name)] = attacks
@@ -159,6 +162,9 @@ func (r *simulation) observe(
 		return
 	}
 	r.tally.Observe(at, self, ev, effects)
+	if _, trained := ev.(consensus.Trained); trained && r.plan.Options.Batches.MayShare() {
+		r.countSharing(self)
+	}
 	r.recorder.Observe(at, self, ev, effects)
 	if r.probes != nil {
 		r.probe(self).Observe(at, ev, effects)
@@ -166,6 +172,13 @@ func (r *simulation) observe(
 	if r.reachedSteps(self) || r.cancelled() != nil {
 		r.network.Stop()
 	}
+}
+
+// countSharing adds to the tally what a peer has shared since its previous block.
+func (r *simulation) countSharing(self consensus.Peer) {
+	totals := r.network.Sharing(self)
+	r.tally.Add(self, results.Sums{Sharing: totals.Since(r.sharing[self])})
+	r.sharing[self] = totals
 }
 
 // reachedSteps reports whether the run has met its step limit with the last event of a peer.
@@ -192,6 +205,9 @@ func (r *simulation) apply(a plan.Action) {
 	}
 	if a.Do == plan.Kill {
 		delete(r.probes, name)
+	}
+	if starts := a.Do == plan.Restart || a.Do == plan.Join; starts && r.network.Machine(name) == nil {
+		delete(r.sharing, name)
 	}
 	if a.Do == plan.Attack {
 		r.fail(r.setAttack(a, name))

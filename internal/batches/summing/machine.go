@@ -61,6 +61,7 @@ type Machine struct {
 	budget     budget
 	adder      gradient.Adder
 	division   protocol.Division // of the last step
+	totals     Totals            // without those that trainer.usage has
 
 	dropsFrom int   // longVector, except in tests
 	spareLog  int64 // likewise spareLogBytes

@@ -157,6 +157,7 @@ func (m *Machine) instruct(i Instruction) {
 	m.trainer.hasLoaded = i.Action == Load
 	m.trainer.gives = i.Give
 	m.trainer.timing.instructed = m.now
+	m.countInstruction(i.Action)
 	m.emit(i)
 }
 

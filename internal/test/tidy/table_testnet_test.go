@@ -13,7 +13,7 @@ var testnetRules = map[string]importRule{
 	"testnet/results": {
 		may: []string{
 			"testnet/internal/naming", "testnet/sim", "consensus", "observe", "train", "train/task", "vec",
-			"internal/spreadsheet",
+			"internal/spreadsheet", "internal/batches/summing",
 		},
 		why: "results are measured and printed the same way for every manifest and runtime",
 	},
@@ -45,7 +45,7 @@ var testnetRules = map[string]importRule{
 	"testnet/virtual": {
 		may: []string{
 			"testnet/plan", "testnet/results", "testnet/rundir", "testnet/sim", "testnet/attack", "consensus", "wire", "vec",
-			"observe", "train", "train/...",
+			"observe", "train", "train/...", "internal/batches/summing",
 		},
 		why: "a simulation must run without sockets",
 	},

@@ -107,6 +107,16 @@ func (h *Hub) LastStep() (summing.Report, protocol.Duration) {
 	return h.machine.Report(), h.machine.WholeStep()
 }
 
+// Totals returns those of the machine. h may be nil.
+func (h *Hub) Totals() summing.Totals {
+	if h == nil {
+		return summing.Totals{}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.machine.Totals()
+}
+
 // Close ends all links, and any wait of the trainer. h may be nil.
 func (h *Hub) Close() {
 	if h != nil {
