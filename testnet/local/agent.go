@@ -31,12 +31,10 @@ func (d *deployment) agentConfig(vertex int) *node.Config {
 		}
 		c.Network.Peers = append(c.Network.Peers, fmt.Sprintf("%s/p2p/%s", loopback(port), d.ids[v]))
 	}
+	c.Network.UploadLimit, c.Network.DownloadLimit = member.Link.Up, member.Link.Down
 	c.Topology = d.topology()
 	c.Train.Train, c.Train.Seed, c.Train.EvalEvery = plan.Train, plan.Seed, 0
-	c.Train.Stop = settings.Stop{} // the supervisor ends the run
-	if plan.Finishes {
-		c.Train.Stop = settings.Stop{Steps: plan.Train.Stop.Steps, Time: settings.Duration(plan.Stop.Time)}
-	}
+	c.Train.Stop = d.agentStop()
 	c.Train.Task.Path, c.Train.Task.ScaleBy = absolute(c.Train.Task.Path), absolute(c.Train.Task.ScaleBy)
 	c.Data.Index = vertex
 	for _, m := range plan.Members {
@@ -56,13 +54,26 @@ func (d *deployment) agentConfig(vertex int) *node.Config {
 	return c
 }
 
+// agentStop returns the limits at which the agents end the run themselves. Without any, the supervisor ends it.
+func (d *deployment) agentStop() settings.Stop {
+	plan := d.plan
+	if !plan.Finishes {
+		return settings.Stop{}
+	}
+	steps := plan.Train.Stop.Steps
+	mayShare := plan.Options.Batches.MayShare() && plan.Members[0].Data.Kind == "all"
+	if mayShare && steps > 0 { // agents with a time limit take whole batches
+		return settings.Stop{Steps: steps}
+	}
+	return settings.Stop{Steps: steps, Time: settings.Duration(plan.Stop.Time)}
+}
+
 // configureScript adapts a configuration to a peer that trains a script. Scripts initialise their models
 // independently, so all peers start from the model of the first.
 func (d *deployment) configureScript(c *node.Config, vertex int) {
-	script, link := d.plan.Script, d.plan.Members[vertex].Link
+	script := d.plan.Script
 	c.Worker.Kind, c.Worker.Socket = "attach", settings.Path(d.socket(vertex))
 	c.Data.Samples, c.Data.Batch = script.Samples, script.Batch
-	c.Network.UploadLimit, c.Network.DownloadLimit = link.Up, link.Down
 	c.Train.Initial = settings.Path(filepath.Join(d.private, initialFile))
 	if d.start.IsZero() {
 		c.Testnet.StartAt, c.Testnet.StartFile = "", d.path(vertex, startFile)

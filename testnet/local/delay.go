@@ -28,9 +28,10 @@ type delays struct {
 	running sync.WaitGroup
 }
 
-// longestDelay returns the longest time that a link of a plan's script may add. It is 0 for a built-in model.
+// longestDelay returns the longest time that a link may add. It is 0 for a plan of the virtual runtime, whose default
+// latency stands for that of loopback.
 func longestDelay(plan *testnet.Plan) (longest time.Duration) {
-	if plan.Script == nil {
+	if plan.Runtime == testnet.VirtualTime {
 		return 0
 	}
 	for _, m := range plan.Members {

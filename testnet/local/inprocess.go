@@ -31,10 +31,15 @@ func (InProcess) Run(ctx context.Context, plan *testnet.Plan) (testnet.Result, e
 }
 
 // checkFiles rejects a network that would exceed the open file limit; 0 means no limit. A peer needs a listener and a
-// log. A link needs two sockets, or four while both ends dial at once.
+// log. A link needs two sockets, or four while both ends dial at once. Its latency doubles those, and adds two
+// listeners.
 func checkFiles(plan *testnet.Plan, allowed uint64) error {
 	const others = 32
-	needed := uint64(others + 2*len(plan.Members) + 4*len(plan.Graph.Edges()))
+	perLink := 4
+	if longestDelay(plan) > 0 {
+		perLink = 10
+	}
+	needed := uint64(others + 2*len(plan.Members) + perLink*len(plan.Graph.Edges()))
 	if allowed == 0 || needed <= allowed {
 		return nil
 	}

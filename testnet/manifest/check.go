@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/topology"
 )
@@ -120,16 +122,37 @@ func (l *Loaded) checkRuntime() {
 	if l.Runtime == plan.VirtualTime {
 		return
 	}
-	paths := []string{"peers.mixing", "peers.defaults.link"}
-	for i := range l.Peers.Groups {
-		paths = append(paths, l.groupPath(i)+".link")
+	if l.Document.Has("peers.mixing") {
+		l.Document.Problem("peers.mixing", fmt.Sprintf("runtime %s has real mixing", l.Runtime),
+			l.orVirtual("remove it, or use runtime: virtual"))
 	}
-	for _, path := range paths {
-		if l.Script != nil && strings.HasSuffix(path, ".link") {
-			l.checkScriptLink(path)
-		} else if l.Document.Has(path) {
-			l.Document.Problem(path, fmt.Sprintf("runtime %s has real links and real mixing", l.Runtime),
-				l.orVirtual("remove it, or use runtime: virtual"))
+	l.checkRealLink("peers.defaults.link")
+	for i := range l.Peers.Groups {
+		l.checkRealLink(l.groupPath(i) + ".link")
+	}
+}
+
+const (
+	// minRealRate is gossip.LeastBandwidth, the lowest limit that an agent accepts.
+	minRealRate = settings.Rate(100e3)
+	// maxRealDelay lets agents complete a handshake before it times out.
+	maxRealDelay = settings.Duration(500 * time.Millisecond)
+)
+
+// checkRealLink reports the settings of a link that real agents cannot have.
+func (l *Loaded) checkRealLink(path string) {
+	var link settings.Link
+	l.Document.Overlay(path, &link)
+	l.checkDuration(path+".latency", link.Latency, maxRealDelay)
+	l.checkDuration(path+".jitter", link.Jitter, maxRealDelay/2)
+	if link.Loss > 0 {
+		l.Document.Problem(path+".loss", fmt.Sprintf("runtime %s cannot drop estimates", l.Runtime),
+			l.orVirtual("remove it, or use runtime: virtual"))
+	}
+	for key, rate := range map[string]settings.Rate{".up": link.Up, ".down": link.Down} {
+		if rate > 0 && rate < minRealRate {
+			l.Document.Problem(path+key, fmt.Sprintf("%s is less than %s, the least for real agents", rate, minRealRate),
+				"raise it, or use 0 for no limit")
 		}
 	}
 }
@@ -178,7 +201,7 @@ func (l *Loaded) checkSupported(path string, p *Perturbation) {
 		l.Document.Problem(path+".rewind", fmt.Sprintf("runtime %s cannot rewind a peer", l.Runtime),
 			l.orVirtual("use runtime: virtual"))
 	case l.Runtime != plan.VirtualTime && do == plan.Relink:
-		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s has real links", l.Runtime),
+		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot change a link", l.Runtime),
 			l.orVirtual("use runtime: virtual"))
 	}
 }

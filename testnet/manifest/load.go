@@ -158,8 +158,8 @@ func (l *Loaded) Effective() (string, error) {
 	if l.mayRunScript() {
 		l.clearDefaults(&m)
 		l.clearDefaults(defaults)
-	} else if m.Runtime != plan.VirtualTime { // links are real
-		m.Peers.Defaults.Link, defaults.Peers.Defaults.Link = settings.Link{}, settings.Link{}
+	} else if m.Runtime != plan.VirtualTime {
+		m.Peers.Defaults.Link, defaults.Peers.Defaults.Link = l.givenLink(), settings.Link{}
 	}
 	err := l.Document.Write(&text, &m, defaults)
 	return text.String(), err

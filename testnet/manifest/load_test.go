@@ -64,7 +64,7 @@ func TestLoadReportsErrors(t *testing.T) {
 		"law":           {"jitter: 10%", "jitter: 110%", "peers.defaults.compute: jitter 1.1 of a step time"},
 		"graph":         {"ring}", "edges, edges: [[0, 9]]}", "topology"},
 		"runtime": {
-			"seed: 42", "seed: 42\nruntime: process", "runtime process has real links and real mixing",
+			"seed: 42", "seed: 42\nruntime: process\nsweep: {peers.mixing: [5%]}", "runtime process has real mixing",
 		},
 		"no peers":      {"count: 8", "count: 0", "peers.count: 0 must be at least 1"},
 		"swept seeds":   {"output:", "sweep: {seeds: [1, 2]}\noutput:", "seeds cannot be swept"},

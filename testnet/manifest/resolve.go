@@ -76,7 +76,7 @@ func stopOf(s settings.Stop) plan.Stop {
 func (l *Loaded) members(selectors *resolver) ([]plan.Member, error) {
 	peers := make([]Peer, l.Peers.Count)
 	defaults := l.Peers.Defaults
-	if l.Script != nil {
+	if l.Runtime != plan.VirtualTime {
 		defaults.Link = l.givenLink()
 	}
 	for i := range peers {

@@ -265,27 +265,3 @@ func (l *Loaded) orVirtual(step string) string {
 	}
 	return step
 }
-
-const (
-	// minScriptRate is gossip.LeastBandwidth, the lowest limit that an agent accepts.
-	minScriptRate = settings.Rate(100e3)
-	// maxScriptDelay lets agents complete a handshake before it times out.
-	maxScriptDelay = settings.Duration(500 * time.Millisecond)
-)
-
-// checkScriptLink reports the settings of a link that real agents cannot have.
-func (l *Loaded) checkScriptLink(path string) {
-	var link settings.Link
-	l.Document.Overlay(path, &link)
-	l.checkDuration(path+".latency", link.Latency, maxScriptDelay)
-	l.checkDuration(path+".jitter", link.Jitter, maxScriptDelay/2)
-	if link.Loss > 0 {
-		l.Document.Problem(path+".loss", fmt.Sprintf("runtime %s cannot drop estimates", l.Runtime), l.orVirtual(""))
-	}
-	for key, rate := range map[string]settings.Rate{".up": link.Up, ".down": link.Down} {
-		if rate > 0 && rate < minScriptRate {
-			l.Document.Problem(path+key, fmt.Sprintf("%s is less than %s, the least for real agents", rate, minScriptRate),
-				"raise it, or use 0 for no limit")
-		}
-	}
-}

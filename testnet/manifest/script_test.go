@@ -52,7 +52,7 @@ func TestSettingsThatAScriptCannotHave(t *testing.T) {
 		"sweep={train.momentum: [0.9]}":      "train.momentum: applies to a built-in model",
 		"train.recipe=coded":                 "train.recipe: coded cannot train a script",
 		"train.share=speed":                  "script.samples: missing",
-		"peers.mixing=5%":                    "peers.mixing: runtime process has real links",
+		"peers.mixing=5%":                    "peers.mixing: runtime process has real mixing",
 		"peers.defaults.data.partition=iid":  "peers.defaults.data: a script reads its own data",
 		"peers.defaults.link.loss=1%":        "peers.defaults.link.loss: runtime process cannot drop",
 		"peers.defaults.link.up=1kbit/s":     "peers.defaults.link.up: 1kbit is less than",

@@ -11,7 +11,7 @@ peers:
   count: 8
   defaults:
     compute: {step: 40ms, jitter: 10%}
-    # link: {latency: 1ms}       # in virtual time only; real runtimes have real links
+    # link: {latency: 1ms}       # also up and down, as in 20Mbit/s
   groups:                        # peers that differ; select: 3, 4-7, "random: 2", all
     - {name: slow, select: 3, compute: {step: 10x}, data: {only_classes: [7]}}
 
@@ -20,7 +20,7 @@ topology: {graph: circulant, degree: 4}
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
   goal: sooner                   # as in a new run: the peers share a clock and raise the learning rate
-  batches: auto                  # or divide each batch, where that pays and all are neighbours
+  # batches: auto                # or divide each batch; needs graph: full, and data: {partition: all}
   compress: true                 # as in a new run: auto sends fewer bytes
   lr: 0.3
   stop: {time: 20s, target: {metric: eval/accuracy, at_least: 0.95}}
