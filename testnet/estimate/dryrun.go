@@ -67,6 +67,7 @@ type dryRun struct {
 // simulate runs plan without its schedule and without training, and returns the steady-state sums over all peers.
 func (w workload) simulate(plan testnet.Plan) (counters, error) {
 	plan.Actions = nil
+	plan.Stop.Steps = 0 // peers that reach their total would idle until maxTime
 	peers, err := plan.Simulated(func(int) (none train.Trainer, _ error) { return none, nil })
 	if err != nil {
 		return counters{}, err

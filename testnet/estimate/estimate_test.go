@@ -175,6 +175,18 @@ func TestPlansBeyondTheLimitsAreRefused(t *testing.T) {
 	}
 }
 
+func TestAJobHasAnEstimateUnlessItSharesBatches(t *testing.T) {
+	testkit.Numerical(t)
+	job := []string{"train.goal=sooner", "train.stop.steps=10", "peers.defaults.data=all"}
+	if got, want := estimateSmall(t, job...).Round, estimateSmall(t).Round; got != want {
+		t.Errorf("a round of a job of 10 steps takes %v s, want %v s as without a total", got, want)
+	}
+	_, err := Of(planOf(t, small, append(job, "train.recipe=auto", "train.batches=shared")...))
+	if err == nil || !strings.Contains(err.Error(), "does not cover shared batches") {
+		t.Errorf("error %v, want one about shared batches", err)
+	}
+}
+
 func TestInvalidSizesAreOmitted(t *testing.T) {
 	testkit.Numerical(t)
 	r := grown(t, "peers.groups=[{name: slow, select: 6, compute: {step: 4x}}]")

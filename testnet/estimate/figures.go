@@ -96,6 +96,10 @@ func Coverable(plan *testnet.Plan) error {
 	if n := len(plan.Members); n < 2 || n > maxMembers {
 		return fmt.Errorf("peers.count %d: estimates are of 2 to %d peers; give another number", n, maxMembers)
 	}
+	if plan.Options.Batches.MayShare() && plan.Members[0].Data.Kind == "all" {
+		return errors.New("an estimate of a manifest does not cover shared batches: " +
+			"use testnet run, or give --parameters, --steps and --step-time in place of the manifest")
+	}
 	if n := len(plan.Graph.Edges()); n > maxEdges {
 		return fmt.Errorf("a graph of %d edges: estimates go up to %d; use a sparser topology.graph", n, maxEdges)
 	}
