@@ -43,8 +43,9 @@ func TestNetworks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// The costs of mixing and links are simulated only.
-			if !bytes.Contains(text, []byte("mixing:")) && !bytes.Contains(text, []byte("link:")) {
+			// The cost of mixing, and very slow or lossy links, are simulated only.
+			isReal := !bytes.Contains(text, []byte("mixing:")) && !bytes.Contains(text, []byte("link:"))
+			if isReal || filepath.Base(path) == "batches.yaml" {
 				open(t, path, "runtime=inproc")
 				open(t, path, "runtime=process")
 			}
