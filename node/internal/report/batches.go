@@ -27,7 +27,7 @@ func (r *Reporter) printDivision(last summing.Report) {
 	text := describeDivision(d)
 	if last.Solo != "" {
 		d = protocol.Division{} // the block may still have had a sum
-		text = "the fastest peer trains at its own speed, and the others stand by: " + last.Solo
+		text = "the fastest peer trains alone, and the others stand by: " + last.Solo
 	}
 	if d.Peers > 1 && bits != gradient.Exact {
 		text += fmt.Sprintf("; gradients are compressed to %d bits", bits)

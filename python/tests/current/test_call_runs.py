@@ -77,7 +77,7 @@ def test_a_peer_that_differs_does_not_spoil_the_speakers_model(tmp_path, words, 
 @pytest.mark.long
 def test_peers_whose_calls_are_too_short_to_divide_train_alone_with_the_same_result(tmp_path):
     output = launch(tmp_path, "calls.py classes longest")
-    assert output.count("the fastest peer trains at its own speed") == 1 and "warning" not in output, output
+    assert output.count("the fastest peer trains alone") == 1 and "warning" not in output, output
     assert_lone(json.loads((tmp_path / "result.json").read_text()), alone(tmp_path, "calls.py classes longest"))
 
 

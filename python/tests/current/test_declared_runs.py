@@ -52,7 +52,7 @@ def test_two_peers_take_the_steps_of_one_machine(tmp_path, words):
 def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_result(tmp_path, words):
     output = launch(tmp_path, f"loop.py unpaced {words}", "--peers=2 --loss=mean")
     expected = alone(tmp_path, f"loop.py unpaced {words}")
-    assert output.count("the fastest peer trains at its own speed") == 1, output
+    assert output.count("the fastest peer trains alone") == 1, output
     assert "method     declared" in output and "warning" not in output, output
     result = json.loads((tmp_path / "result.json").read_text())  # the launcher does not wait for the other peer
     assert result["weights"] == pytest.approx(expected["weights"], abs=1e-5)
