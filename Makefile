@@ -12,6 +12,7 @@ UPLOT     ?= 1.6.32
 SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 RELEASE   ?= bin/release
 PARTS     ?=
+BASE      ?=
 
 GOFUMPT   := bin/gofumpt-v0.12.0
 HATCHLING := bin/hatchling-1.27.0
@@ -45,6 +46,10 @@ test: ## run the default tier of tests, in about 3 minutes; it needs only Go
 .PHONY: release-check
 release-check: ## run what a release must pass besides CI, or only PARTS of it (see .ci/release-check)
 	.ci/release-check $(PARTS)
+
+.PHONY: check-changed
+check-changed: ## run the parts of the release check that changes affect, since their last pass or since BASE
+	.ci/release-check changed $(BASE)
 
 .PHONY: race
 race: ## run the agent's and the launcher's short tests in random order with the race detector

@@ -8,7 +8,7 @@ NO_RACES='consensus(/.*)?|topology|vec|train(/data.*|/draw)?|testnet/(report|sim
 NO_RACES+='|internal/test/(browser|compat|doctest|e2e|tidy)'
 
 # The race detector leaves out the arithmetic of signatures and handshakes, which would take a fifth of its time.
-RACE=(-race -gcflags={crypto/internal/fips140/{edwards25519/...,nistec/...,mlkem,sha3,bigmod},filippo.io/edwards25519/...}=-race=false)
+RACE=(-race -gcflags={crypto/internal/fips140/{edwards25519/...,nistec/...,mlkem,sha3,bigmod},filippo.io/edwards25519/...}'=-race=false')
 
 SLOWEST=10 # tests that a suite lists
 
@@ -91,16 +91,21 @@ report() { # name seconds [remark]
   echo
 }
 
-# run_parts runs the parts that the command line names, or prints the comment at the top of the script.
-run_parts() { # script known parts...
+# usage prints the comment at the top of a script, and exits.
+usage() {
+  sed -n '2,/^[^#]/s/^# \?//p' "$1" >&2
+  exit 2
+}
+
+# run_parts passes each part that the command line names to a function, or prints the usage if one is unknown.
+run_parts() { # script function parts...
   local part
   for part in "${@:3}"; do
-    if [[ " $2 " != *" $part "* ]]; then
-      sed -n '2,/^[^#]/s/^# \?//p' "$1" >&2
-      exit 2
+    if [[ " $PARTS " != *" $part "* ]]; then
+      usage "$1"
     fi
   done
   for part in "${@:3}"; do
-    step "$part"
+    "$2" "$part"
   done
 }

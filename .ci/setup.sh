@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034 # the scripts that source this file read its variables
 # Installs what .ci/run and .ci/release-check need. Both source this file in the root of the repository.
 
 GOLANGCI_LINT=v2.12.2
