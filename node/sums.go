@@ -103,7 +103,7 @@ func (l *loop) describeSharing(r *worker.Result) {
 		return
 	}
 	last, whole := l.hub.LastStep()
-	if last.Division.Shared() || last.Solo != "" {
+	if last.Division.Shared() || last.Solo != "" || last.Loads {
 		r.Course.Work = whole.Times(float64(r.Steps))
 	}
 	l.report.Sharing(last)

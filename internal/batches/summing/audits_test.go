@@ -17,6 +17,7 @@ type auditing struct {
 	wrongFrom   uint64 // a step
 	wrongUntil  uint64 // 0: for ever
 	spikesAt    uint64 // the step in which its gradients are huge; 0: none
+	isUntimed   bool   // its tasks have no time, like those in which a script tries its calls
 	batch       []float32
 	samples     int
 	record      audit.Record
@@ -223,5 +224,21 @@ func TestNoFaultOfTheNetworkFailsAnAudit(t *testing.T) {
 				t.Errorf("the record is %+v", r)
 			}
 		})
+	}
+}
+
+// The run's clock would otherwise take the short time of a shared step for this peer's speed.
+func TestAPeerThatIsExcludedBeforeItHasTimedATaskSeemsNoFasterThanTheOthers(t *testing.T) {
+	n := auditedNetwork(t, 1, 3, RepeatsPiece)
+	wrong := n.peers[1]
+	wrong.model, wrong.isUntimed = 1, true
+	var got, want protocol.Duration
+	n.when(func() bool { return wrong.head.Step == testSteps/2 }, func() {
+		got, want = wrong.WholeStep(), min(n.peers[0].WholeStep(), n.peers[2].WholeStep())
+	})
+	n.run()
+	n.requireExcluded("p1")
+	if got != want || want == 0 {
+		t.Errorf("its whole step takes %v, want %v", got, want)
 	}
 }

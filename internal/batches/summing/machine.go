@@ -224,9 +224,10 @@ func (m *Machine) passed(t protocol.Time) bool {
 // Division says how the peers have divided the trainer's last batch, or why they have not.
 func (m *Machine) Division() protocol.Division { return m.division }
 
-// WholeStep returns the time that this peer would need for a step by itself, or 0 if that is unknown.
+// WholeStep returns the time that this peer would need for a step by itself, or 0 if that is unknown. A peer that has
+// timed no task gets that of the fastest: it follows the shared steps, whose time would make it seem faster than all.
 func (m *Machine) WholeStep() protocol.Duration {
-	return cmp.Or(m.trainer.solo.step, m.self.wholeStep())
+	return cmp.Or(m.trainer.solo.step, m.self.wholeStep(), m.fastestStep())
 }
 
 func (m *Machine) setView(v View) {

@@ -466,6 +466,9 @@ func (n *network) train(p *testPeer, i Instruction) {
 	n.after(submit.Work/2, func() { n.step(p, Part{Data: data[:early], Again: p.retracts}) })
 	n.after(submit.Work+p.copying+p.delay, func() { n.step(p, submit) })
 	p.delay = 0
+	if p.isUntimed {
+		submit.Work = 0
+	}
 }
 
 // requireMissed checks that all peers that live have ended, with no part twice and at most some missing.
