@@ -10,7 +10,7 @@
 //
 //	go test -tags netns ./internal/test/netlab -v -run TestRecovery/sleep
 //
-// TestSoak runs only under make launcher-soak. It also needs a Python with PyTorch and transformers.
+// TestSoak runs only under make launcher-soak. It also needs a Python with PyTorch, transformers and peft.
 //
 // The tests build cmd/starling, unless the variable NETLAB_STARLING holds the absolute path of another binary.
 package netlab

@@ -120,7 +120,7 @@ func (p *laptop) checkIdle() {
 				continue
 			}
 			left := append(s.Processes(), s.Crontab())
-			if i := slices.IndexFunc(left, regexp.MustCompile(`starling|line\.py`).MatchString); i >= 0 {
+			if i := slices.IndexFunc(left, regexp.MustCompile(`starling|(line|finetune|loop)\.py`).MatchString); i >= 0 {
 				return fmt.Errorf("%s has %s", s.Name, left[i])
 			}
 		}

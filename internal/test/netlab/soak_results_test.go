@@ -19,15 +19,16 @@ const (
 	networkTolerance = 0.03
 )
 
-// checkResults compares the output folder of finetune.py with that of the same script alone.
-func checkResults(t *testing.T, dir, alone string) {
+// checkResults compares the output folder of a script with that of the same script alone.
+func checkResults(t testing.TB, dir, alone string) {
 	t.Helper()
 	if got, want := listFiles(t, dir), listFiles(t, alone); !slices.Equal(got, want) {
 		t.Errorf("the run has delivered %q, want %q", got, want)
 	}
+	const tally = "base_model.model.tally.weight"
 	got, want := readTensors(t, dir), readTensors(t, alone)
-	checkTally(t, got["tally"], len(want["tally"]))
-	delete(want, "tally")
+	checkTally(t, got[tally], len(want[tally]))
+	delete(want, tally)
 	var distance, length float64
 	for name, values := range want {
 		if len(got[name]) != len(values) {
@@ -44,7 +45,7 @@ func checkResults(t *testing.T, dir, alone string) {
 	checkHistory(t, readHistory(t, dir), readHistory(t, alone))
 }
 
-func checkTally(t *testing.T, tally []float32, samples int) {
+func checkTally(t testing.TB, tally []float32, samples int) {
 	t.Helper()
 	var wrong []float32
 	for _, times := range tally {
@@ -52,7 +53,7 @@ func checkTally(t *testing.T, tally []float32, samples int) {
 			wrong = append(wrong, times)
 		}
 	}
-	if len(tally) != samples || len(wrong) > 0 {
+	if samples == 0 || len(tally) != samples || len(wrong) > 0 {
 		t.Errorf("%d of %d samples were not trained once, but for example %v times; want %d samples",
 			len(wrong), len(tally), wrong[:min(len(wrong), 32)], samples)
 		return
@@ -67,23 +68,23 @@ type entry struct {
 	EvalLoss float64 `json:"eval_loss"`
 }
 
-func checkHistory(t *testing.T, got, want []entry) {
+func checkHistory(t testing.TB, got, want []entry) {
 	t.Helper()
 	worst := 0.0
 	for i, w := range want {
 		if i >= len(got) || got[i].Step != w.Step {
-			t.Errorf("the Trainer's log has %d entries, want %d; it differs from entry %d on: %+v", len(got), len(want), i, w)
+			t.Errorf("the log has %d entries, want %d; it differs from entry %d on: %+v", len(got), len(want), i, w)
 			return
 		}
 		worst = max(worst, math.Abs(got[i].Loss-w.Loss), math.Abs(got[i].EvalLoss-w.EvalLoss))
 	}
-	t.Logf("the %d entries of the Trainer's log differ from the lone script's by at most %.2g", len(want), worst)
+	t.Logf("the %d entries of the log differ from the lone script's by at most %.2g", len(want), worst)
 	if len(got) != len(want) || !(worst <= networkTolerance) {
 		t.Errorf("the log has %d entries; want %d that differ by at most %v", len(got), len(want), networkTolerance)
 	}
 }
 
-func readHistory(t *testing.T, dir string) []entry {
+func readHistory(t testing.TB, dir string) []entry {
 	t.Helper()
 	var state struct {
 		History []entry `json:"log_history"`
@@ -98,7 +99,7 @@ func readHistory(t *testing.T, dir string) []entry {
 	return state.History
 }
 
-func listFiles(t *testing.T, dir string) (names []string) {
+func listFiles(t testing.TB, dir string) (names []string) {
 	t.Helper()
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
 		names = append(names, name)
@@ -110,10 +111,10 @@ func listFiles(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// readTensors reads a folder's model.safetensors, whose tensors are float32.
-func readTensors(t *testing.T, dir string) map[string][]float32 {
+// readTensors reads a folder's adapter, whose tensors are float32.
+func readTensors(t testing.TB, dir string) map[string][]float32 {
 	t.Helper()
-	file, err := os.ReadFile(filepath.Join(dir, "model.safetensors"))
+	file, err := os.ReadFile(filepath.Join(dir, "adapter_model.safetensors"))
 	if err != nil {
 		t.Fatal(err)
 	}

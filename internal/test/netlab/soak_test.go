@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -27,223 +26,169 @@ var (
 const (
 	soakDelay     = 20 * time.Millisecond // each way
 	soakLoss      = 0.01
-	secondsPerRow = "0.2"                   // one machine needs 3.2 s for a step
-	meanStep      = 1250 * time.Millisecond // on the hosts, including the faults
-	firstHosts    = 3
+	secondsPerRow = "0.2"           // one machine needs 3.2 s for a step
 	deadAfter     = 5 * time.Second // network.dead_after of a new run
-	quietSteps    = 60              // no fault begins in this many last steps, so that each peer is back for the end
+	quietSteps    = 60              // no random fault begins in this many last steps, so that each peer is back
+	leastSteps    = 240             // leaves time for the planned events
+	// Two hosts have room for four of the six layers of testdata/tallied.py, including the two that are being read.
+	memoryLimit = "1200KB"
+	layerBytes  = 256 * 256 * 4
 )
 
-// A soak is a run of testdata/finetune.py with faults.
+// The mean time of a step on the hosts, including the faults.
+const (
+	trainerStep = 1250 * time.Millisecond
+	loopStep    = 1550 * time.Millisecond
+)
+
+// A soak is a run of a script in testdata with faults.
 type soak struct {
 	*laptop
 	steps    int
 	random   *rand.Rand
+	prefix   string   // of the Python environment
+	script   string   // its name
+	command  []string // the arguments of starling run
 	launcher terminal
-	earlier  string    // the output of the launchers that were killed
+	earlier  string    // the output of the launchers that have ended
 	members  []*Server // the hosts of the run so far
-	// The survivor is paused but never killed, so that a leak in its processes has the whole run to show.
+	// The survivor is paused but never killed, so that a leak in its processes has most of the run to show.
 	survivor *Server
+	wrong    *Server // the host that has computed wrongly
+	begun    time.Time
 	usage    usage
 }
 
-// TestSoak trains an unedited script over ssh while peers are killed, paused and added, and the launcher is restarted.
-// make launcher-soak runs it.
+// An event happens once in each soak, when the run has reached a fraction of its steps.
+type event struct {
+	progress float64
+	do       func()
+}
+
+// TestSoak trains two unedited scripts over ssh at the same time, each on five hosts with faults. make launcher-soak
+// runs it.
 func TestSoak(t *testing.T) {
 	if *soakTime == 0 {
 		t.Skip("make launcher-soak runs this test")
 	}
 	seed := cmp.Or(*soakSeed, uint64(time.Now().Unix()))
 	t.Logf("seed %d", seed)
+	t.Run("trainer", func(t *testing.T) { newSoak(t, "finetune.py", trainerStep, seed).runTrainer() })
+	t.Run("loop", func(t *testing.T) { newSoak(t, "loop.py", loopStep, seed).runLoop() })
+}
+
+func newSoak(t *testing.T, script string, meanStep time.Duration, seed uint64) *soak {
 	s := &soak{
 		laptop: newLaptop(t, "gpu1", "gpu2", "gpu3", "gpu4", "gpu5"),
-		steps:  int(*soakTime / meanStep),
+		steps:  max(leastSteps, int(*soakTime/meanStep)),
 		random: rand.New(rand.NewPCG(seed, 0)),
+		prefix: pythonPrefix(t),
+		script: script,
 	}
-	s.members, s.survivor = s.servers[:firstHosts], s.servers[firstHosts-1]
+	s.survivor = s.servers[2]
 	s.lab.Patience = 4 * time.Minute // several scripts may import their libraries at once
 	s.lab.Impair(soakDelay, soakLoss)
 	s.boot()
-	t.Cleanup(func() { s.keepLogs(t.ArtifactDir()) })
+	s.runAlone(s.project, "tallied.py")
+	return s
+}
 
-	prefix := pythonPrefix(t)
-	script := []string{"finetune.py", strconv.Itoa(s.steps)}
-	s.launcher = s.start(slices.Concat([]string{
-		"--hosts=gpu1,gpu2,gpu3", "--ssh-config", filepath.Join(s.Dir, "ssh_config"), "--venv", prefix, "--", "python3",
-	}, script, []string{secondsPerRow})...)
+// runTrainer adds hosts and stops the run early, so that most of it shows whether memory grows.
+func (s *soak) runTrainer() {
+	s.begin(3)
+	s.injectFaults(s.trainerFaults, []event{
+		{1.0 / 16, s.addHost}, {2.0 / 16, s.addHost}, {3.0 / 16, s.stopAndResume}, {6.0 / 16, s.computeWronglyForAWhile},
+	})
+	s.end(`^finished +gpu1, gpu2, gpu3, gpu4, gpu5$`, `^samples +all \d+ were trained`)
+}
+
+// runLoop begins with all hosts and loses two for good, because a plain loop can neither join late nor resume. One of
+// them is the speaker.
+func (s *soak) runLoop() {
+	s.makeFaulty(s.servers[4])
+	s.begin(len(s.servers))
+	s.awaitExclusion()
+	s.injectFaults(s.commonFaults, []event{
+		{0.5, func() { s.lose(s.servers[3], scriptRole) }}, {0.7, func() { s.lose(s.servers[0], anyRole) }},
+	})
+	s.end(`^finished .*gpu2, gpu3`)
+}
+
+// begin starts the run on the first hosts.
+func (s *soak) begin(hosts int) {
+	s.members = slices.Clone(s.servers[:hosts])
+	var names []string
+	for _, h := range s.members {
+		names = append(names, h.Name)
+	}
+	s.command = []string{
+		"--hosts", strings.Join(names, ","), "--ssh-config", filepath.Join(s.Dir, "ssh_config"), "--venv", s.prefix,
+		"--memory", "gpu2=" + memoryLimit, "--memory", "gpu3=" + memoryLimit,
+		"--", "python3", s.script, strconv.Itoa(s.steps), secondsPerRow,
+	}
+	s.launcher = s.start(s.command...)
+	s.t.Cleanup(func() { s.keepLogs(s.t.ArtifactDir()) })
 	s.awaitTraining("the run has begun", s.members...)
-	begun := time.Now()
-	s.injectFaults()
-	s.lab.Wait("the last step is done", func() error { return s.reached(s.survivor, s.steps) })
-	s.finish(s.launcher, 0, `^finished +gpu1, gpu2, gpu3, gpu4, gpu5$`, `^files `, `^model `)
-	t.Logf("%d steps in %v", s.steps, time.Since(begun).Round(time.Second))
-	s.checkIdle()
-	s.usage.checkFlat(t)
+	s.begun = time.Now()
+}
 
-	alone := exec.Command(filepath.Join(prefix, "bin/python3"), append(script, "0")...)
-	alone.Dir, alone.Env = t.TempDir(), []string{"OMP_NUM_THREADS=1", "HOME=" + s.Dir}
-	s.do(func() error { return os.CopyFS(alone.Dir, os.DirFS("testdata")) })
+// end waits for the launcher, whose output must match the patterns, and compares the results with the script's alone.
+func (s *soak) end(patterns ...string) {
+	s.checkReading()
+	s.lab.Wait("the last step is done", func() error { return s.reached(s.survivor, s.steps) })
+	s.finish(s.launcher, 0, append(patterns, `^files `, `^model `, readsLayers("gpu2"), readsLayers("gpu3"),
+		`^method +suspect: (`+s.wrong.Name+`|a peer) failed the audits, but has spoiled no step`)...)
+	s.t.Logf("%d steps in %v", s.steps, time.Since(s.begun).Round(time.Second))
+	s.checkIdle()
+	s.checkNoOtherIsExcluded()
+	s.usage.checkFlat(s.t)
+
+	alone := s.t.TempDir()
+	s.do(func() error { return os.CopyFS(alone, os.DirFS("testdata")) })
+	s.runAlone(alone, "tallied.py")
+	s.runAlone(alone, s.script)
+	checkResults(s.t, filepath.Join(s.project, "out"), filepath.Join(alone, "out"))
+}
+
+// runAlone runs a script without Starling, and without pacing.
+func (s *soak) runAlone(dir, script string) {
+	python := exec.Command(filepath.Join(s.prefix, "bin/python3"), script, strconv.Itoa(s.steps), "0")
+	python.Dir, python.Env = dir, []string{"OMP_NUM_THREADS=1", "HOME=" + s.Dir}
 	s.do(func() error {
-		if output, err := alone.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w\n%s", alone, err, output)
+		if output, err := python.CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w\n%s", python, err, output)
 		}
 		return nil
 	})
-	checkResults(t, filepath.Join(s.project, "out"), filepath.Join(alone.Dir, "out"))
 }
 
 // pythonPrefix returns the environment of the interpreter in the variable PYTHON.
 func pythonPrefix(t *testing.T) string {
 	t.Helper()
 	python := cmp.Or(os.Getenv("PYTHON"), "python3")
-	prefix, err := exec.Command(python, "-c", "import sys, torch, transformers; print(sys.prefix)").Output()
+	prefix, err := exec.Command(python, "-c", "import sys, peft; print(sys.prefix)").Output()
 	if err != nil {
-		t.Fatalf("%s: %v: set PYTHON to an interpreter that has PyTorch, transformers and accelerate", python, err)
+		t.Fatalf("%s: %v: set PYTHON to an interpreter that has PyTorch, transformers and peft", python, err)
 	}
 	return strings.TrimSpace(string(prefix))
 }
 
-// injectFaults deals faults from a shuffled deck until the run is near its end. Hosts are added in the first quarter of
-// the run, so that the later quarters are comparable. The launcher is killed in the first half, so that the last one
-// lives long enough to show a leak.
-func (s *soak) injectFaults() {
-	var deck []func()
-	for {
-		s.sleep(s.between(5*time.Second, 30*time.Second))
-		if s.progress() >= float64(len(s.members)-firstHosts+1)/12 && len(s.members) < len(s.servers) {
-			s.addHost()
-			continue
-		}
-		if lastStep(s.survivor) >= s.steps-quietSteps {
-			return
-		}
-		if len(deck) == 0 {
-			deck = s.faults()
-			s.random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
-		}
-		deck[0]()
-		deck = deck[1:]
-	}
-}
-
-func (s *soak) faults() []func() {
-	short := func() time.Duration { return s.between(deadAfter/5, deadAfter*4/5) }
-	long := func() time.Duration { return s.between(deadAfter*6/5, 8*deadAfter) }
-	anyHost := func() *Server { return s.members[s.random.IntN(len(s.members))] }
-	return []func(){
-		func() { s.kill(s.victims()[0], scriptRole) },
-		func() { s.kill(s.victims()[0], agentRole) },
-		func() { s.reboot(s.victims()[:1]...) },
-		func() { s.reboot(s.victims()[:2]...) },
-		func() { s.reboot(s.speakerOrVictim()) },
-		func() { s.pause(anyHost(), anyRole, short()) },
-		func() { s.pause(anyHost(), anyRole, long()) },
-		func() { s.pause(anyHost(), scriptRole, long()) },
-		func() { s.pause(anyHost(), agentRole, long()) },
-		s.restartLauncher,
-	}
-}
-
-func (s *soak) between(least, most time.Duration) time.Duration {
-	return (least + time.Duration(s.random.Int64N(int64(most-least)))).Round(100 * time.Millisecond)
-}
-
-// victims returns the hosts that may be killed, in random order.
-func (s *soak) victims() []*Server {
-	hosts := slices.DeleteFunc(slices.Clone(s.members), func(h *Server) bool { return h == s.survivor })
-	s.random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
-	return hosts
-}
-
-var speakerLine = regexp.MustCompile(`(?m)^speaker +(gpu\d)`)
-
-// speakerOrVictim returns the speaker, or another host once the survivor speaks.
-func (s *soak) speakerOrVictim() *Server {
-	speaker := s.members[0].Name
-	for _, line := range speakerLine.FindAllStringSubmatch(s.earlier+s.launcher.output(), -1) {
-		speaker = line[1]
-	}
-	s.t.Logf("%s is the speaker", speaker)
-	hosts := s.victims()
-	return hosts[max(0, slices.IndexFunc(hosts, func(h *Server) bool { return h.Name == speaker }))]
-}
-
-func (s *soak) announce(format string, args ...any) {
-	s.t.Helper()
-	s.t.Logf("%s step %d: %s", time.Now().Format(time.TimeOnly), lastStep(s.survivor), fmt.Sprintf(format, args...))
-}
-
-func (s *soak) kill(h *Server, r role) {
-	s.announce("kill the %s of %s", r, h.Name)
-	s.signal(h, r, syscall.SIGKILL)
-	s.awaitTraining("it trains again", h)
-}
-
-func (s *soak) pause(h *Server, r role, d time.Duration) {
-	s.announce("pause the %s of %s for %v", r, h.Name, d)
-	s.signal(h, r, syscall.SIGSTOP)
-	s.sleep(d)
-	s.signal(h, r, syscall.SIGCONT)
-	s.awaitTraining("it trains again", h)
-}
-
-func (s *soak) signal(h *Server, r role, signal syscall.Signal) {
-	s.t.Helper()
-	pids := h.pids(r)
-	if len(pids) == 0 {
-		s.t.Fatalf("%s has no %s among %q", h.Name, r, h.Processes())
-	}
-	for _, pid := range pids {
-		syscall.Kill(pid, signal)
-	}
-}
-
-func (s *soak) reboot(hosts ...*Server) {
-	down := s.between(time.Second, 30*time.Second)
-	for _, h := range hosts {
-		s.announce("kill the host %s for %v", h.Name, down)
-		h.Kill()
-	}
-	s.sleep(down)
-	for _, h := range hosts {
-		h.Boot()
-	}
-	s.awaitTraining("it trains again", hosts...)
-}
-
-func (s *soak) addHost() {
-	h := s.servers[len(s.members)]
-	s.announce("add %s", h.Name)
-	s.finish(s.start("add", h.Name), 0)
-	s.members = s.servers[:len(s.members)+1]
-	s.awaitTraining("it trains", h)
-}
-
-func (s *soak) restartLauncher() {
-	if s.progress() > 0.5 {
-		return
-	}
-	down := s.between(time.Second, 30*time.Second)
-	s.announce("kill the launcher for %v", down)
-	s.launcher.Process.Kill()
-	s.launcher.Wait()
-	s.earlier += s.launcher.output()
-	s.sleep(down)
-	s.launcher = s.start("attach")
-	s.lab.Wait("it is attached again", matches(s.launcher.output, `^dashboard `, 1))
-}
-
 var stepLine = regexp.MustCompile(`reached step (\d+)`)
 
-// lastStep returns the step that the host's script has logged last.
-func lastStep(h *Server) int {
-	log := h.log()
-	line := stepLine.FindStringSubmatch(log[max(0, strings.LastIndex(log, "reached step")):])
+// firstStep returns the first step in a script's log, or 0.
+func firstStep(log string) int {
+	line := stepLine.FindStringSubmatch(log)
 	if line == nil {
 		return 0
 	}
 	step, _ := strconv.Atoi(line[1])
 	return step
+}
+
+// lastStep returns the step that the host's script has logged last.
+func lastStep(h *Server) int {
+	log := h.log()
+	return firstStep(log[max(0, strings.LastIndex(log, "reached step")):])
 }
 
 func (s *soak) progress() float64 { return float64(lastStep(s.survivor)) / float64(s.steps) }
@@ -277,10 +222,13 @@ func (s *soak) sleep(d time.Duration) {
 	}
 }
 
+// output returns what all launchers of the run have printed.
+func (s *soak) output() string { return s.earlier + s.launcher.output() }
+
 // keepLogs copies the output of the launchers and the peers, and the samples of memory and disk use, to a folder.
 func (s *soak) keepLogs(dir string) {
-	files := map[string]string{"usage.csv": s.usage.csv(), "launcher.log": s.earlier + s.launcher.output()}
-	for _, h := range s.members {
+	files := map[string]string{"usage.csv": s.usage.csv(), "launcher.log": s.output()}
+	for _, h := range s.servers {
 		files[h.Name+".log"] = h.log()
 	}
 	for name, text := range files {

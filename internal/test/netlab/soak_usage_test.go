@@ -31,7 +31,7 @@ var commandLines = map[role]*regexp.Regexp{
 	anyRole:    regexp.MustCompile(``),
 	keeperRole: regexp.MustCompile(`^[^\x00]*starling\x00host\x00keep\x00`),
 	agentRole:  regexp.MustCompile(`^[^\x00]*starling\x00host\x00agent\x00`),
-	scriptRole: regexp.MustCompile(`^[^\x00]*python3\x00finetune\.py\x00`),
+	scriptRole: regexp.MustCompile(`^[^\x00]*python3\x00(finetune|loop)\.py\x00`),
 }
 
 // pids returns the server's processes that have a role, with the IDs that they have outside the server.
@@ -64,6 +64,34 @@ func residentMB(pid int) float64 {
 	return float64(resident*os.Getpagesize()) / 1e6
 }
 
+// bytesRead returns how much a process has read from files, including those in the page cache.
+func bytesRead(pid int) (n int) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	fmt.Sscanf(string(text), "rchar: %d", &n)
+	return n
+}
+
+// readsLayers returns the pattern of the summary's line for a host with memoryLimit.
+func readsLayers(host string) string {
+	return `^memory +` + host + ` has [0-2] of 6 layers on its device`
+}
+
+// checkReading asks the kernel whether the survivor's script reads layers in its next steps.
+func (s *soak) checkReading() {
+	const steps = 15
+	script, first := s.survivor.pids(scriptRole), lastStep(s.survivor)
+	if len(script) != 1 || first+steps >= s.steps {
+		s.t.Fatalf("%s has %d scripts at step %d, want one with %d steps left", s.survivor.Name, len(script), first, steps)
+	}
+	before := bytesRead(script[0])
+	s.lab.Wait("it has read its layers", func() error { return s.reached(s.survivor, first+steps) })
+	perStep := (bytesRead(script[0]) - before) / steps
+	s.t.Logf("the script of %s reads %.1f layers in a step", s.survivor.Name, float64(perStep)/layerBytes)
+	if perStep < layerBytes {
+		s.t.Error("want at least one")
+	}
+}
+
 // diskMB returns the size of the files below some folders, except in those with the name skip. A file with several
 // links counts once.
 func diskMB(skip string, dirs ...string) (total float64) {
@@ -84,11 +112,12 @@ func diskMB(skip string, dirs ...string) (total float64) {
 	return total
 }
 
-// A reading is the use of memory or disk at a fraction of the run's steps.
+// A reading is the use of memory or disk at a fraction of the steps since usage.from.
 type reading struct{ progress, mb float64 }
 
 // usage has a series of readings for each kind of process and each disk.
 type usage struct {
+	from   float64 // the run's progress when the readings began
 	last   time.Time
 	series map[string][]reading
 }
@@ -134,7 +163,7 @@ func (s *soak) sample() {
 		s.usage.series = map[string][]reading{}
 	}
 	s.usage.last = time.Now()
-	progress := s.progress()
+	progress := (s.progress() - s.usage.from) / (1 - s.usage.from)
 	for name, mb := range now {
 		if mb > 0 {
 			s.usage.series[name] = append(s.usage.series[name], reading{progress, mb})
@@ -144,6 +173,9 @@ func (s *soak) sample() {
 	}
 }
 
+// forget drops the readings of a host that has left the run.
+func (u *usage) forget(h *Server) { delete(u.series, "disk of "+h.Name) }
+
 // The most that a median may grow from the second quarter of the run to the last, in MB. In an hour, a leak of one
 // gradient in every 25 steps exceeds the first, and keeping every fifth of the script's checkpoints the second. The
 // script's output and the Trainer's log do grow.
@@ -152,7 +184,7 @@ const (
 	diskGrowth   = 2
 )
 
-func (u *usage) checkFlat(t *testing.T) {
+func (u *usage) checkFlat(t testing.TB) {
 	t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(u.series)) {
 		var quarters [4][]float64
