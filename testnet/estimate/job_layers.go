@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/internal/batches/stepcost"
 )
 
-// DefaultReadRate is the bytes per second that a GPU reads from the pinned memory of its host, over PCIe 4.
-const DefaultReadRate = 20e9
+// defaultReadRate is the bytes per second that a GPU reads from the pinned memory of its host, over PCIe 4.
+const defaultReadRate = 20e9
 
 // Layers describes a model of which some machines read frozen layers in each pass. It is zero if none does.
 type Layers struct {
@@ -21,7 +21,7 @@ type Layers struct {
 // Device is the memory of one machine.
 type Device struct {
 	Memory   float64 // bytes of frozen weights that it keeps; 0: all
-	ReadRate float64 // bytes per second at which it reads the others; 0: DefaultReadRate
+	ReadRate float64 // bytes per second at which it reads the others; 0: 20e9, as over PCIe 4
 }
 
 func (l Layers) device(machine int) (d Device) {
@@ -36,7 +36,7 @@ func (j Job) reading(machine int) float64 {
 	const passes = 2 // forward and backward
 	d := j.Layers.device(machine)
 	absent := max(j.Layers.Frozen-cmp.Or(d.Memory, j.Layers.Frozen), 0)
-	return passes * float64(max(j.MicroBatches, 1)) * absent / cmp.Or(d.ReadRate, DefaultReadRate)
+	return passes * float64(max(j.MicroBatches, 1)) * absent / cmp.Or(d.ReadRate, defaultReadRate)
 }
 
 // stepWithReading returns the seconds of a machine's step. It reads while it computes, and the forward pass has a third

@@ -16,18 +16,19 @@ import (
 
 const module = "github.com/starling-ml/starling/"
 
-// TestGoAPI covers the public packages. The record is text, like api/go1.txt of Go itself, because the export data of
-// apidiff is readable only by some versions of golang.org/x/tools.
+// TestGoAPI checks that the public packages have all released features, and no other name unless it is listed. The
+// record is text, like api/go1.txt of Go itself, because the export data of apidiff is readable only by some versions
+// of golang.org/x/tools.
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
-	var released, packages []string
+	var released []string
 	for _, line := range lines(recorded(t, "api.txt")) {
-		line = strings.TrimPrefix(line, "internal/") // the first release had package settings there
-		path, _, _ := strings.Cut(line, ".")
-		released, packages = append(released, line), append(packages, module+path)
+		released = append(released, strings.TrimPrefix(line, "internal/")) // the first release had package settings there
 	}
-	slices.Sort(packages)
-	api, aliases := moduleAPI(t, slices.Compact(packages))
+	api, aliases := moduleAPI(t, publicPackages(t))
+	for _, problem := range unlisted(api, released, lines(read(t, unreleasedFile))) {
+		t.Error(problem)
+	}
 	current := map[string]bool{}
 	for _, line := range api {
 		current[resolve(line, aliases)] = true

@@ -12,5 +12,7 @@
 //	python-modules.txt  the paths of Python modules
 //	invitation.txt      an invitation
 //
+// testdata/unreleased.txt lists the exported Go names that the next release will add.
+//
 // The tests that need Python run with TEST_TIER=process.
 package compat
