@@ -31,6 +31,9 @@ func (n *Node) openExternal() error {
 	if err := n.openPace(); err != nil {
 		return err
 	}
+	if n.hub != nil && n.clock != nil {
+		n.hub.Pace = n.clock.Next
+	}
 	saved, err := n.savedManifest() // it takes a while, during which no trainer may attach unchecked
 	if err != nil {
 		return err
@@ -50,7 +53,7 @@ func (n *Node) openExternal() error {
 	if err != nil {
 		return socketError(err)
 	}
-	n.external.SetPace(n.clock)
+	n.external.SetPace(n.clock, func() uint64 { return n.hub.Totals().Steps })
 	n.worker = worker.New(n.external)
 	if saved == nil {
 		n.model, err = n.external.AwaitModel()

@@ -3,14 +3,16 @@ package pace
 import (
 	"math"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
 // Clock draws the step times of one peer. The k-th step takes the same time under every recipe, because the clock has
-// its own random stream and draws once per step. Only one goroutine may call Next; any may call Slow.
+// its own random stream and draws once per step. It is safe for concurrent use.
 type Clock struct {
 	dist   Distribution
+	mu     sync.Mutex // guards stream
 	stream *rand.Rand
 	slow   atomic.Uint64 // bits of a float64
 }
@@ -32,6 +34,8 @@ func (c *Clock) Next() time.Duration {
 		factor = 1
 	}
 	factor *= math.Float64frombits(c.slow.Load())
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	took := math.Round(float64(c.dist.Step) * c.dist.unit(c.stream) * factor)
 	return time.Duration(min(max(1, took), float64(longest)))
 }

@@ -2,6 +2,7 @@ package sums
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/starling-ml/starling/internal/batches/gradient"
 	"github.com/starling-ml/starling/internal/batches/summing"
@@ -14,6 +15,8 @@ type Conversation struct {
 	arrived      chan struct{}            // signals that more of the next sum has, or of a state
 
 	// The hub's mutex guards these.
+	task      summing.Range // the last one
+	taskBegan time.Time
 	bits      gradient.Bits // of the last task
 	signalled int           // the chunks of the next sum that have arrived
 }
@@ -56,6 +59,8 @@ func (c *Conversation) taskBits() gradient.Bits {
 // instruct passes on an instruction. The caller holds the hub's mutex.
 func (c *Conversation) instruct(i summing.Instruction) {
 	if i.Action == summing.Train {
+		c.task = i.Task
+		c.taskBegan = time.Now()
 		c.bits = i.Bits
 	}
 	if i.Shape.Coded > 0 { // a trainer in Go has no coded values, and never unpins a sum

@@ -28,6 +28,8 @@ type Hub struct {
 	Memory string
 	// Notify passes a line to the user. It may be nil.
 	Notify func(summing.Notice)
+	// Pace draws the least time of a script's whole step. It may be nil.
+	Pace func() time.Duration
 
 	self   protocol.Peer
 	dial   Dial

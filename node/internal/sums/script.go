@@ -45,6 +45,7 @@ type script struct {
 	credit chan struct{} // has an item for each slot whose part of a sum the script has yet to take
 
 	takesPieces bool // see request.Pieces
+	parts       int  // of the current batch
 
 	in     io.Reader
 	upload upload
@@ -100,6 +101,7 @@ func (s *script) handle(r request, blob uint64) error {
 	case r.Kind == "begin" && blob == 0 && r.Valid():
 		s.resetUpload()
 		s.upload.shape = r.Offer.Shape
+		s.parts = r.Offer.Parts()
 		s.Tell(r.Begin)
 		return nil
 	case r.Kind == "sample" && blob == 0 && r.Sample != nil && r.Sample.Valid():
@@ -139,6 +141,7 @@ func (s *script) handleSubmit(r request, blob int) error {
 	}
 	r.Submit.Data = s.upload.last()
 	r.Faulty = r.Faulty || s.upload.hasOverflow && !r.Overflows
+	s.stretch(&r.Submit)
 	s.Tell(r.Submit)
 	s.resetUpload()
 	return nil

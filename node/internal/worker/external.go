@@ -115,8 +115,10 @@ func (e *External) SetInitial(tensors *checkpoint.Index) error {
 // WriteModel writes the tensors of the first trainer as a safetensors file that SetInitial accepts.
 func (e *External) WriteModel(out io.Writer) error { return e.custody.driver().writeModel(out) }
 
-// SetPace makes every step last at least the time that clock draws.
-func (e *External) SetPace(clock *pace.Clock) { e.custody.driver().pacer.clock = clock }
+// SetPace makes every step last at least the time that clock draws, except for those that shared counts.
+func (e *External) SetPace(clock *pace.Clock, shared func() uint64) {
+	e.custody.driver().pacer = pacer{clock: clock, shared: shared}
+}
 
 // SetAlloc sets the source of the buffers for asks and answers. The model must be trained in place.
 func (e *External) SetAlloc(alloc func(n int) []byte) {

@@ -11,6 +11,16 @@ import (
 type pacer struct {
 	clock *pace.Clock
 	due   time.Time // end of the last step
+
+	shared  func() uint64 // counts the shared steps, whose tasks package sums has stretched already
+	skipped uint64        // those of them that the script has reported
+}
+
+// whole returns how many of the script's next steps were not shared.
+func (p *pacer) whole(steps int) int {
+	shared := min(p.shared()-p.skipped, uint64(steps))
+	p.skipped += shared
+	return steps - int(shared)
 }
 
 // stretch waits for the end of steps that began at the given time. The steps of a block follow absolute deadlines, as
@@ -18,6 +28,9 @@ type pacer struct {
 func (d *driver) stretch(w *Worker, r *Result, began time.Time, steps int, data *remote.Data) {
 	p := &d.pacer
 	if p.clock == nil {
+		return
+	}
+	if steps = p.whole(steps); steps == 0 {
 		return
 	}
 	if r.Scheduled == 0 {

@@ -36,7 +36,7 @@ func TestTheEventLoopHasTheDriverOnlyWhileTheWorkerDoesNot(t *testing.T) {
 				t.Error("the event loop has got the driver of a running worker")
 			}
 		}()
-		e.SetPace(nil)
+		e.SetPace(nil, nil)
 	}()
 	if lent.finish(); e.custody.driver() != lent {
 		t.Error("the driver has not returned")
