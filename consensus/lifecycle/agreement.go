@@ -178,7 +178,7 @@ func (a *agreement) advance(m *Machine, e *ending) bool {
 	case holding:
 		a.countPartners(m)
 		m.inviteJoiners(e.retrying)
-		settled := len(a.awaited(m)) == 0 && a.neighboursKnow(m)
+		settled := a.neighboursKnow(m) && len(a.awaited(m)) == 0 // in this order, because awaited reads the whole census
 		return !a.parts.busy() && (settled || e.expired(m.now))
 	case undecided, committing, completing, abandoned:
 	}

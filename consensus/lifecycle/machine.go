@@ -66,6 +66,9 @@ type Config struct {
 // resolve returns the configuration that a machine keeps.
 func (c Config) resolve() Config {
 	c.Options.Clocked, c.Samples = c.Clock, maps.Clone(c.Samples)
+	if c.Roster == nil {
+		c.Roster = consensus.NewRoster(c.Members, c.Slow)
+	}
 	return c
 }
 
@@ -85,7 +88,7 @@ func (c Config) check() error {
 
 // Machine is one peer. It is not safe for concurrent use.
 type Machine struct {
-	config     Config // with the current members, and without parameters
+	config     Config // with the current members and their Roster, and without parameters
 	fragmented bool   // the recipe is trickle
 	family     family
 	recipe     *consensus.Machine
@@ -236,13 +239,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 	case consensus.BuffersFetched:
 		m.handleBuffersFetched(e)
 	case consensus.Rewired:
-		c := &m.config
-		c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster
-		if m.job != nil {
-			m.job.Rewire(len(c.Members), m.degree())
-			m.rewirePartners()
-		}
-		m.forward(ev)
+		m.handleRewired(e)
 	case consensus.Joined:
 		if !m.NeedsLinks() { // the participants of a final average are fixed when the peer begins to end
 			m.neighbours.add(e.Peer)

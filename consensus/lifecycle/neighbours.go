@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/internal/health"
@@ -125,15 +124,33 @@ func (m *Machine) keepFinal(from consensus.Peer, e consensus.Estimate) {
 
 // degree returns this peer's degree in the graph.
 func (m *Machine) degree() int {
-	if vertex := slices.Index(m.config.Members, m.config.Self); vertex >= 0 {
+	if vertex, isMember := m.config.Roster.Vertex(m.config.Self); isMember {
 		return m.config.Graph.Degree(vertex)
 	}
 	return 0
 }
 
+func (m *Machine) handleRewired(e consensus.Rewired) {
+	if e.Roster == nil {
+		e.Roster = consensus.NewRoster(e.Members, e.Slow)
+	}
+	c := &m.config
+	c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster
+	if m.job != nil {
+		m.job.Rewire(len(c.Members), m.degree())
+		m.rewirePartners()
+	}
+	m.forward(e)
+}
+
+func (m *Machine) isMember(peer consensus.Peer) bool {
+	_, isMember := m.config.Roster.Vertex(peer)
+	return isMember
+}
+
 // adjacent returns this peer's neighbours in the graph.
 func (m *Machine) adjacent() (peers []consensus.Peer) {
-	if vertex := slices.Index(m.config.Members, m.config.Self); vertex >= 0 {
+	if vertex, isMember := m.config.Roster.Vertex(m.config.Self); isMember {
 		for _, v := range m.config.Graph.Neighbours(vertex) {
 			peers = append(peers, m.config.Members[v])
 		}
@@ -180,7 +197,7 @@ func (m *Machine) noteSamples(e consensus.Joined) {
 		return
 	}
 	if len(c.Samples) >= maxSampleCounts {
-		maps.DeleteFunc(c.Samples, func(p consensus.Peer, _ uint64) bool { return !slices.Contains(c.Members, p) })
+		maps.DeleteFunc(c.Samples, func(p consensus.Peer, _ uint64) bool { return !m.isMember(p) })
 	}
 	c.Samples[e.Peer] = e.Samples
 }

@@ -64,7 +64,7 @@ func (p *partner) offer(total uint64) *protocol.Final {
 func (m *Machine) rewirePartners() {
 	adjacent := m.adjacent()
 	maps.DeleteFunc(m.job.partners, func(peer consensus.Peer, p *partner) bool {
-		return !p.linked && !p.exempt && !slices.Contains(adjacent, peer) && slices.Contains(m.config.Members, peer)
+		return !p.linked && !p.exempt && !slices.Contains(adjacent, peer) && m.isMember(peer)
 	})
 	for _, peer := range adjacent {
 		m.job.partners.add(peer, m.now)
