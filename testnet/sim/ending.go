@@ -35,12 +35,17 @@ func (n *Network) EndLoop(name consensus.Peer, end protocol.EndLoop) {
 // Callbacks of At must not start a peer meanwhile.
 func (n *Network) FinishAll() {
 	n.stopped = n.err != nil
+	n.finishing = true
 	for _, p := range n.peers {
 		n.Finish(p.Name)
 	}
 	for len(n.queue.heap) > 0 && !n.stopped {
 		n.Run(n.queue.next())
+		if len(n.queue.heap) == 0 && n.departed > 0 {
+			n.rewire()
+		}
 	}
+	n.finishing = false
 }
 
 // Final returns the model with which a peer has finished. It is nil if the peer has not finished, did so before it had

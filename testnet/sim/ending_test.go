@@ -102,3 +102,20 @@ func TestARewoundPeerRestartsFromAnOlderCheckpoint(t *testing.T) {
 		}
 	}
 }
+
+func TestALargeNetworkEndsWithFewMemberLists(t *testing.T) {
+	const peers = 640
+	lists := 0
+	network := fixture{
+		graph: circulant(peers, 2), law: shifted, options: consensus.Options{Recipe: "auto"},
+		observer: func(_ consensus.Time, _ consensus.Peer, ev consensus.Event, _ []consensus.Effect) {
+			if _, ok := ev.(consensus.Rewired); ok {
+				lists++
+			}
+		},
+	}.run(t, 3)
+	network.FinishAll()
+	if running := network.Running(); len(running) > 0 || lists > 40*peers {
+		t.Errorf("%d peers have not ended, and a peer has received %d lists on average", len(running), lists/peers)
+	}
+}

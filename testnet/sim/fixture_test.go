@@ -73,6 +73,7 @@ type fixture struct {
 	mixCost  float64
 	silence  consensus.Duration
 	saves    consensus.Duration
+	clock    bool
 	slow     map[int]bool
 	names    func(i int) consensus.Peer
 	observer sim.Observer
@@ -88,7 +89,7 @@ func (l fixture) build(t testing.TB) *sim.Network {
 	}
 	config := sim.Config{
 		Graph: l.graph, Params: l.params, Options: l.options, Seed: l.seed,
-		MixCost: l.mixCost, Silence: l.silence, SaveEvery: l.saves, Observe: l.observer,
+		MixCost: l.mixCost, Silence: l.silence, SaveEvery: l.saves, Observe: l.observer, Clock: l.clock,
 	}
 	for i := range l.graph.N() {
 		config.Peers = append(config.Peers, l.peer(i))

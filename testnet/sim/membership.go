@@ -94,10 +94,17 @@ func (n *Network) connect(p, q *peer) {
 	n.after(p, wait, func() { n.step(p, consensus.Joined{Peer: q.Name, Compares: true}) })
 }
 
+// endingShare is the inverse of the share of the members that one new list removes during FinishAll. Every member gets
+// every list, so a list for each departure would take quadratic time.
+const endingShare = 32
+
 // remove takes a silent peer off the member list.
 func (n *Network) remove(p *peer) {
 	p.removed = true
-	n.rewire()
+	n.departed++
+	if !n.finishing || n.departed*endingShare >= len(n.views[p.detectedSide].members) {
+		n.rewire()
+	}
 }
 
 // rewire delivers the current member list and graph to all peers at the same instant.
@@ -133,6 +140,7 @@ func (n *Network) updateViews() {
 		vertices[p.detectedSide] = append(vertices[p.detectedSide], p.vertex)
 	}
 	clear(n.views)
+	n.departed = 0
 	for side, all := range vertices {
 		n.views[side] = n.view(slices.DeleteFunc(all, func(v int) bool { return n.peers[v].removed }))
 	}

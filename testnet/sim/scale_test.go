@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"testing"
 
@@ -81,6 +82,28 @@ func BenchmarkScaleStart(b *testing.B) {
 				network.Run(at(4))
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(peers), "ns/peer")
+		})
+	}
+}
+
+// BenchmarkScaleRun runs 20 steps and the ending. x-small is the processor time of 1,000 peers over that of 100.
+func BenchmarkScaleRun(b *testing.B) {
+	for _, clock := range []bool{false, true} {
+		b.Run(fmt.Sprint("clock=", clock), func(b *testing.B) {
+			run := func(peers int) float64 {
+				l := fixture{
+					graph: circulant(peers, 4), law: shifted, options: consensus.Options{Recipe: "auto"},
+					params: make([]float32, 100), link: sim.Link{Latency: units(0.01)}, clock: clock,
+				}
+				runtime.GC()
+				before := bench.CPUTime(b, os.Getpid())
+				l.run(b, 20).FinishAll()
+				return float64(bench.CPUTime(b, os.Getpid()) - before)
+			}
+			bench.Rounds(b, func() map[string]float64 {
+				small, large := run(100), run(1000)
+				return map[string]float64{"ns/op": large, "x-small": large / small}
+			})
 		})
 	}
 }

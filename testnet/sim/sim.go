@@ -88,6 +88,9 @@ type Network struct {
 	peers  []*peer // by vertex
 	byName map[consensus.Peer]*peer
 	views  map[int]*view // by side of a partition
+	// departed counts the removed peers that are still in the views. It is 0 unless finishing is set, by FinishAll.
+	departed  int
+	finishing bool
 	// expelled holds the links that are down because of an Expel effect.
 	expelled map[pair]bool
 	jitter   *rand.Rand
