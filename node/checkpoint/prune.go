@@ -56,15 +56,17 @@ func (s *Store) archive(name, suffix string) error {
 // archivePath returns where to archive a checkpoint. The name has the time, or a later one if the clock was set back,
 // so that the names sort in the order of archiving.
 func (s *Store) archivePath(name, suffix string) (string, error) {
-	archived, err := s.list(asidePrefix)
-	if err != nil {
-		return "", err
+	if s.lastArchived == 0 {
+		archived, err := s.list(asidePrefix)
+		if err != nil {
+			return "", err
+		}
+		for _, other := range archived {
+			s.lastArchived = max(s.lastArchived, archivedAt(other))
+		}
 	}
-	stamp := time.Now().UnixNano()
-	for _, other := range archived {
-		stamp = max(stamp, archivedAt(other)+1)
-	}
-	return filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, stamp, suffix)), nil
+	s.lastArchived = max(time.Now().UnixNano(), s.lastArchived+1)
+	return filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, s.lastArchived, suffix)), nil
 }
 
 // archivedAt returns the time in the name of an archived checkpoint, or 0.
@@ -132,20 +134,17 @@ func (s *Store) prune(latest string) error {
 		return err
 	}
 	at := max(0, slices.Index(names, latest))
-	kept := names[at : at+1 : at+1]
+	var kept []string
 	for i, name := range slices.Backward(names) { // pruneRetired keeps those that were retired last
-		switch {
-		case i > at && !slices.Contains(s.skipped, name):
-			kept = slices.Insert(kept, 1, name)
-		case i != at:
-			if err := s.retire(name); err != nil {
-				return err
-			}
+		if i == at || i > at && !slices.Contains(s.skipped, name) {
+			kept = append(kept, name)
+		} else if err := s.retire(name); err != nil {
+			return err
 		}
 	}
-	names = kept
-	best, shared := s.protected(names)
-	for _, name := range names[min(s.keep, len(names)):] {
+	slices.Reverse(kept)
+	best, shared := s.protected(kept)
+	for _, name := range kept[min(s.keep, len(kept)):] {
 		if name != best && name != shared {
 			s.discard(name)
 		}
@@ -157,17 +156,34 @@ func (s *Store) prune(latest string) error {
 // kept, so that a slowly degrading run does not evict its last good model.
 func (s *Store) protected(names []string) (best, shared string) {
 	least := 0.0
+	ranks := make(map[string]rank, len(names))
 	for _, name := range names {
-		m, err := readManifest(filepath.Join(s.dir, name))
+		r, err := s.rankOf(name)
 		if err != nil {
 			continue
 		}
-		if m.Loss != nil && (best == "" || *m.Loss < least) {
-			best, least = name, *m.Loss
+		ranks[name] = r
+		if r.loss != nil && (best == "" || *r.loss < least) {
+			best, least = name, *r.loss
 		}
-		if m.Shared && shared == "" {
+		if r.shared && shared == "" {
 			shared = name
 		}
 	}
+	s.ranks = ranks
 	return best, shared
+}
+
+// rank holds the fields of a Manifest that can protect its checkpoint.
+type rank struct {
+	loss   *float64
+	shared bool
+}
+
+func (s *Store) rankOf(name string) (rank, error) {
+	if r, known := s.ranks[name]; known {
+		return r, nil
+	}
+	m, err := readManifest(filepath.Join(s.dir, name))
+	return rank{m.Loss, m.Shared}, err
 }

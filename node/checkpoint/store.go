@@ -48,6 +48,10 @@ type Store struct {
 	precious []string
 	// current is the checkpoint last loaded or saved. A save at the same step replaces it.
 	current string
+	// ranks holds what protected has last read, so that a save does not read the manifests of all kept checkpoints.
+	ranks map[string]rank
+	// lastArchived is the latest time in the name of an archived checkpoint, or 0 before the first archivePath.
+	lastArchived int64
 	// refused holds the arguments of Refuse.
 	refused map[string]error
 	// warned holds the formats of all warnings, and warnings those that Warnings has not yet returned.
@@ -231,6 +235,7 @@ func (s *Store) install(temporary, final string) error {
 		return err
 	}
 	before, name := "", filepath.Base(final)
+	delete(s.ranks, name)
 	if _, err := os.Lstat(final); err == nil {
 		if name == s.current && !slices.Contains(s.skipped, name) {
 			before = replacedPrefix + name

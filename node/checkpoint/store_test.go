@@ -480,3 +480,20 @@ func TestSize(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplacedCheckpointIsProtectedByItsNewLoss(t *testing.T) {
+	s := openStore(t, t.TempDir(), 1)
+	for _, c := range []struct {
+		steps uint64
+		loss  float64
+	}{{1, 2}, {2, 3}, {2, 1}, {3, 4}} {
+		m := manifest(c.steps)
+		m.Loss = &c.loss
+		if _, err := s.Save(m, content(c.steps)...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if names, err := s.names(); err != nil || !slices.Equal(names, []string{"ckpt-00000003", "ckpt-00000002"}) {
+		t.Errorf("kept %v: %v", names, err)
+	}
+}
