@@ -130,6 +130,19 @@ def test_a_step_without_a_sum_has_the_whole_gradient(divide, monkeypatch):
     assert_same(divide("negatives")[0], expected)
 
 
+def test_a_step_whose_cuts_are_unknown_fits_those_of_the_other_peers(divide):
+    result, unknown = divide("chain", cuts=[])
+    _, known = divide("chain")
+    assert_same(result, run_script("chain"))
+    assert [submit["division"] for submit in unknown.submits] == [submit["division"] for submit in known.submits]
+
+
+def test_a_peer_without_a_piece_times_the_passes_of_its_task(divide):
+    _, run = divide("chain", cuts=[{**cut, "own": False} for cut in CUTS])
+    times = [min(submit["work"], submit["lone"]) for submit in run.submits if submit["work"]]
+    assert times and min(times) > 1000  # nanoseconds
+
+
 def test_an_audit_repeats_a_call_and_leaves_the_step_as_it_was(divide):
     expected = run_script("chain")
     result, run = divide("chain", audits=lambda _: 2)

@@ -167,12 +167,17 @@ class Call:
 
     # The backward pass.
 
-    def backward(self, rows: range, upstream: Sequence[Any]) -> list[Any]:
-        """Add the gradient of some rows to the parameters, and return those of their sources, which may be None."""
-        kept = self._passes.pop(rows, None)
-        with nullcontext() if kept else self._repeating():
-            result = kept or self._pass(rows)
-        with self._timing(self._verdict.backward, rows) if kept else nullcontext():
+    def backward(self, rows: range, upstream: Sequence[Any], is_timed: bool = False) -> list[Any]:
+        """Add the gradient of some rows to the parameters, and return those of their sources, which may be None.
+
+        The passes of this peer's own piece are timed even without is_timed.
+        """
+        result = self._passes.pop(rows, None)
+        is_own = result is not None
+        if result is None:
+            with self._repeating(), self._timing(self._verdict.forward, rows) if is_timed else nullcontext():
+                result = self._pass(rows)
+        with self._timing(self._verdict.backward, rows) if is_own or is_timed else nullcontext():
             if roots := self._roots(result, upstream):
                 torch.autograd.backward(*zip(*roots))
         return [source.grad for source in result.sources]

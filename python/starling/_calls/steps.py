@@ -28,6 +28,8 @@ from .site import Site
 from .verdicts import Verdict
 
 AUDITED_ROWS = 2
+# A new leader may not know the cuts of a step. A peer then computes all outputs, but the calls still count as divided.
+UNKNOWN_CUTS = (Cut(range(0), 0, is_own=False),)
 
 
 def layout_of(rows: int) -> Layout:
@@ -86,7 +88,8 @@ class Steps:
         self._propagated = []
         self._inputs = []
         if isinstance(step, SharedStep):
-            self._cuts = step.answer.cuts
+            is_summed = step.answer.action in (Action.TRAIN, Action.APPLY)
+            self._cuts = step.answer.cuts or (UNKNOWN_CUTS if is_summed else ())
             step.completion = self.sum
         return step
 
@@ -166,8 +169,11 @@ class Steps:
         if self._gradients is None or not isinstance(step, SharedStep) or not call.division.is_divided:
             return {rows: call.backward(rows, upstream) for rows in call.division.pieces_of(None)}
         self._propagated.append((call, [None if each is None else each.clone() for each in upstream]))
+        pieces = call.division.pieces_of(step.answer.task)
+        # A peer without a piece gets a task now and then, to show its speed.
+        timed = [] if any(share.is_own for share in call.division.shares) else pieces[:1]
         with self._gradients.of_rows():
-            known = {rows: call.backward(rows, upstream) for rows in call.division.pieces_of(step.answer.task)}
+            known = {rows: call.backward(rows, upstream, rows in timed) for rows in pieces}
             step.pause_upload()
         return known
 
@@ -227,7 +233,8 @@ class Steps:
         step.division = division = 1 + zlib.crc32(names.encode()) % (EXACT_INTEGERS - 1)
         step.tally = lambda: [division] if 0 in step.answer.task else []
         step.is_timed = not self.is_trying
-        step.count(1, 1)  # a step without a divided call has a known time too
+        if not self._propagated:  # a step without a divided call has a known time too
+            step.count(1, 1)
         step.fingerprint = self._fingerprint(step.loss_scale)
         kept.add_whole(_share_of(step))
         step.submit(repeats=True)
