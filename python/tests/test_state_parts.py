@@ -69,6 +69,12 @@ def test_a_loaded_log_keeps_the_evaluations_of_this_peer():
     assert _merged(theirs, own, 6) == [*theirs[:2], own[2], theirs[2]]
 
 
+def test_a_late_evaluation_does_not_join_a_log_that_has_the_punctual_one():
+    theirs = [{"step": 4, "eval_loss": 2.0}, {"step": 8, "eval_loss": 1.0}, {"step": 10, "loss": 1.0}]
+    own = [theirs[0], {"step": 9, "eval_loss": 0.9}]  # it has skipped from step 5 to 9
+    assert _merged(theirs, own, 10) == theirs
+
+
 @pytest.mark.parametrize("seed", range(3))
 def test_a_damaged_ledger_is_ignored_or_is_a_ledger(tmp_path, seed):
     mesh = SimpleNamespace(run="r", session=SimpleNamespace(clock=SimpleNamespace(reading=SimpleNamespace(position=5))))

@@ -139,13 +139,25 @@ def _plain(entry: dict[str, Any]) -> dict[str, Any]:
     return {str(name): convert(value) for name, value in entry.items() if isinstance(value, (Real, str))}
 
 
+def _scores(entry: dict[str, Any]) -> list[str]:
+    return [name for name in entry if name.startswith("eval_")]
+
+
 def _merged(theirs: list[dict[str, Any]], own: list[dict[str, Any]], step: int) -> list[dict[str, Any]]:
     """Return a loaded log, with the evaluations before a step that only this peer has run."""
-    known = {(entry.get("step"), name) for entry in theirs for name in entry}
-
-    def is_missing(entry: dict[str, Any]) -> bool:
-        scores = [(entry.get("step"), name) for name in entry if name.startswith("eval_")]
-        return bool(scores) and entry.get("step", step) < step and known.isdisjoint(scores)
-
-    missing = list(filter(is_missing, own))
+    known: dict[str, list[int]] = {}  # the steps at which the loaded log has each score
+    for entry in theirs:
+        for name in _scores(entry):
+            known.setdefault(name, []).append(entry.get("step", 0))
+    missing = []
+    previous: dict[str, int] = {}  # the step of this peer's last evaluation with each score
+    for entry in own:
+        at, scores = entry.get("step", step), _scores(entry)
+        # After skipping steps, a peer runs an evaluation that was due at one of them.
+        is_known = any(
+            other == at or previous.get(name, -1) < other < at for name in scores for other in known.get(name, ())
+        )
+        if scores and at < step and not is_known:
+            missing.append(entry)
+        previous.update(dict.fromkeys(scores, at))
     return sorted(theirs + missing, key=lambda entry: entry.get("step", 0)) if missing else theirs
