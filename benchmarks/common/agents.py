@@ -23,6 +23,9 @@ from benchmarks.common import latency, namespaces
 ENVIRONMENT = {
     **{name: value for name, value in os.environ.items() if not name.startswith("STARLING_")},
     "OMP_NUM_THREADS": "1",
+    "GLOO_SOCKET_IFNAME": "lo",
+    "TOKENIZERS_PARALLELISM": "false",
+    "TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1",  # or torchrun's new processes read the addresses of the dead ones
     "PYTHONPATH": os.pathsep.join([str(ROOT / "python"), str(ROOT)]),  # scripts run in their agents' directories
 }
 # For large PyTorch models. glibc would return the gradients' memory after every step, and the page faults cost more

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 import sys
 from collections.abc import Callable
@@ -16,8 +17,9 @@ def enter(module: str, hosts: int, before: Callable[[], None] = lambda: None) ->
     """Run the current command again in a network of its own, which has some hosts. Only that run returns."""
     if _ENTERED not in os.environ:
         before()
-        again = ["unshare", "--map-root-user", "--net", "--mount", sys.executable, "-m", module, *sys.argv[1:]]
-        os.execvpe("unshare", again, {**os.environ, _ENTERED: "1"})
+        apart = ["unshare", "--map-root-user", "--net", "--mount", "--uts"]
+        os.execvpe("unshare", [*apart, sys.executable, "-m", module, *sys.argv[1:]], {**os.environ, _ENTERED: "1"})
+    socket.sethostname("localhost")  # the machine's own name may stand for an address outside
     _configure("mount -t tmpfs none /run", "ip link set lo up", "ip link add hub up type bridge")
     _configure(f"ip address add {HUB}/24 dev hub")
     for host in range(hosts):

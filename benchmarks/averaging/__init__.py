@@ -1,0 +1,1 @@
+"""Averaging on slow links, beside hivemind and DDP with PowerSGD."""
