@@ -1,0 +1,1 @@
+"""The time lost to a kill and to a freeze, beside torchft and torchrun."""
