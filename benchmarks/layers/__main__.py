@@ -23,13 +23,11 @@ from typing import Any
 
 from huggingface_hub import snapshot_download
 
-from benchmarks import ROOT
 from benchmarks.common.files import source_text
 
 from . import runs
-from .runs import EXACT, JOB, limit_for, run
+from .runs import EXACT, FOLDER, JOB, limit_for, run
 
-FOLDER = ROOT / "bin/layers"
 MAX_DISTANCE, MAX_LOSS_ERROR, MAX_SLOWDOWN = 1e-3, 1e-3, 1.2
 LAYER_MB = 176  # of the random Llama
 TRL = (
@@ -51,10 +49,10 @@ def agrees(name: str, out: Any, lone: Any) -> bool:
 
 
 def capped() -> Iterator[bool]:
-    model = runs.random_llama(FOLDER, 22)
+    model = runs.random_llama(22)
     job = [*JOB, str(model), "--steps=4", "--tokens=64"]
     lone = run(FOLDER / "capped-lone", job)
-    cap = sum(path.stat().st_size for path in model.glob("*.safetensors"))  # half of the weights in float32
+    cap = runs.half_of(model)
     with runs.cgroup() as group:
         job += [f"--cgroup={group}", f"--cap={cap}"]
         fails = run(FOLDER / "capped-plain", job, may_fail=True) is None
@@ -94,7 +92,7 @@ def step_time(name: str, job: list[str], *flags: str) -> float:
 
 
 def speed() -> Iterator[bool]:
-    for name, model, resident in ("SmolLM2-135M", smol(), 7), ("8 layers of 1.1B", runs.random_llama(FOLDER, 8), 2):
+    for name, model, resident in ("SmolLM2-135M", smol(), 7), ("8 layers of 1.1B", runs.random_llama(8), 2):
         job, limit = [*JOB, str(model), "--micro-batches=1", "--steps=8"], f"--memory={limit_for(model, resident)}"
         times = [(step_time("resident", job), step_time("read", job, limit)) for _ in range(3)]
         ratio = statistics.median(read / whole for whole, read in times)
@@ -107,7 +105,7 @@ def depth() -> Iterator[bool]:
         for cap in 16_000_000_000, 2_200_000_000:
             peaks = []
             for layers in 4, 16:
-                model = runs.random_llama(FOLDER, layers)
+                model = runs.random_llama(layers)
                 job = [*JOB, str(model), "--micro-batches=1", "--steps=2", f"--cgroup={group}", f"--cap={cap}"]
                 out = run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}"])
                 peaks.append(runs.result(out)["peak"] / 1e6)

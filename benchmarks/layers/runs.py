@@ -17,20 +17,27 @@ import transformers
 from safetensors.torch import load_file
 
 from benchmarks import ROOT
+from benchmarks.common import agents
 
+FOLDER = ROOT / "bin/layers"
 JOB = [sys.executable, "job.py"]
 EXACT = ["--set=train.batches=shared", "--set=train.min_bits=32", "--set=worker.restarts=0"]
 BILLION = {"hidden_size": 2048, "intermediate_size": 5632, "num_attention_heads": 32, "num_key_value_heads": 4}
 
 
-def random_llama(folder: Path, layers: int) -> Path:
+def random_llama(layers: int) -> Path:
     """Save a model with the shape of TinyLlama in bfloat16. With 22 layers it has 1.1 billion weights."""
-    path = folder / f"llama-{layers}"
+    path = FOLDER / f"llama-{layers}"
     if not path.exists():
         torch.manual_seed(0)
         config = transformers.LlamaConfig(**BILLION, num_hidden_layers=layers, vocab_size=32000)
         transformers.AutoModelForCausalLM.from_config(config, dtype=torch.bfloat16).save_pretrained(path)
     return path
+
+
+def half_of(model: Path) -> int:
+    """Return half of the bytes that a model of random_llama has in float32."""
+    return sum(path.stat().st_size for path in model.glob("*.safetensors"))
 
 
 def limit_for(model: Path, resident: int) -> str:
@@ -50,7 +57,7 @@ def run(folder: Path, command: list[str], flags: list[str] | None = None, may_fa
     shutil.copy(Path(__file__).with_name("job.py"), folder)
     if flags is not None:
         command = [str(ROOT / "bin/starling"), "run", "--http=", *flags, "--", *command]
-    variables = os.environ | {"OMP_NUM_THREADS": "1", "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    variables = agents.ENVIRONMENT | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     with open(log := folder.with_suffix(".log"), "w") as output:
         code = subprocess.call(command, cwd=folder, env=variables, stdout=output, stderr=output)
     if code and not may_fail:
