@@ -6,7 +6,6 @@ pad_to_sequence_len: false
 micro_batch_size: 8
 gradient_accumulation_steps: 4
 learning_rate: 0.002
-max_steps: 60
 logging_steps: 20
 save_strategy: "no"
 optimizer: adamw_torch

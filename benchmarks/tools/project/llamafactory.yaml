@@ -10,7 +10,6 @@ output_dir: out
 per_device_train_batch_size: 8
 gradient_accumulation_steps: 4
 learning_rate: 2.0e-3
-max_steps: 60
 logging_steps: 20
 report_to: none
 use_cpu: true

@@ -1,4 +1,4 @@
-"""Trains a convolutional network on Fashion-MNIST with Adadelta, in a plain loop: with_adadelta.py [score]"""
+"""Trains a convolutional network on Fashion-MNIST with Adadelta, in a plain loop: with_adadelta.py ROWS | score"""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 import torch
 from torch import nn
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, RandomSampler
 
 from benchmarks.unchanged import images
 
@@ -24,10 +24,11 @@ def held_out_loss() -> float:
     return float(torch.stack(losses).mean())
 
 
-def train() -> None:
+def train(rows: int) -> None:
     optimizer = torch.optim.Adadelta(model.parameters())
     schedule = torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.3)
-    loader = DataLoader(images.load("train", 3000), 64, shuffle=True)
+    data = images.load("train", rows)
+    loader = DataLoader(data, 64, sampler=RandomSampler(data, num_samples=rows))  # which may exceed those of the file
     for _ in range(3):
         model.train()
         for x, y in loader:
@@ -45,4 +46,4 @@ if sys.argv[1:] == ["score"]:
     model.load_state_dict(torch.load("out/model.pt"))
     print(held_out_loss())
 else:
-    train()
+    train(int(sys.argv[1]))

@@ -1,8 +1,11 @@
-"""Trains adapters with Unsloth and SFTTrainer."""
+"""Trains adapters with Unsloth and SFTTrainer: with_unsloth.py STEPS"""
 
 from __future__ import annotations
 
 from unsloth import FastLanguageModel  # isort: skip
+
+import os
+import sys
 
 import datasets
 import trl
@@ -12,9 +15,9 @@ model = FastLanguageModel.get_peft_model(model, r=16, use_gradient_checkpointing
 options = trl.SFTConfig(
     "out",
     per_device_train_batch_size=8,
-    gradient_accumulation_steps=4,
+    gradient_accumulation_steps=4 // int(os.environ.get("WORLD_SIZE", "1")),
     learning_rate=1e-2,
-    max_steps=60,
+    max_steps=int(sys.argv[1]),
     use_cpu=True,
     bf16=False,
     gradient_checkpointing=False,
