@@ -102,9 +102,12 @@ def reference(table: Table, rows: Any, seed: int) -> Any:
 
 def train(binary: str, folders: Sequence[Path], settings: Sequence[str], random: Any) -> None:
     """Run a new agent in each folder. They start in a random order, and all know only the address of the first."""
-    with socket.create_server(("127.0.0.1", 0)) as reserved:
-        first = f"/ip4/127.0.0.1/tcp/{reserved.getsockname()[1]}"
     with ExitStack() as stack:
+        # While this socket is bound, no program gets its port by chance. It does not listen, so the first agent may.
+        reserved = stack.enter_context(socket.socket())
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        first = f"/ip4/127.0.0.1/tcp/{reserved.getsockname()[1]}"
         agents = []
         for i in random.permutation(len(folders)):
             subprocess.run([binary, "init", "tables", "--port", "0"], cwd=folders[i], check=True, capture_output=True)

@@ -35,7 +35,6 @@ from statistics import median
 from benchmarks.common import agents
 from benchmarks.overhead.table import ARMS, HEADER, ROWS, SETTINGS, WARM_UP, Result, Row, lines
 
-ENVIRONMENT = {**agents.ENVIRONMENT, "GLOO_SOCKET_IFNAME": "lo"}
 INTERVAL = 0.05  # seconds between two samples of memory
 
 
@@ -79,7 +78,7 @@ def run(row: Row, arm: str, options: argparse.Namespace) -> Result:
         command = agents.capped(command, options.memory * 1e9 / options.peers)
         with log.open("w") as output:
             process = subprocess.Popen(
-                command, cwd=project, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+                command, cwd=project, env=agents.ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=output, stderr=output
             )
         try:
             peaks = watch(process, records, options.timeout)

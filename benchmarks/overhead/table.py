@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from statistics import median
+from statistics import fmean
 from typing import NamedTuple
 
 from benchmarks.common.agents import megabytes
@@ -42,8 +42,8 @@ class Result(NamedTuple):
     step: float  # seconds; the median after WARM_UP
     wall: float  # seconds from the end of the second step to the end of the last
     reported: float  # the speed-up
-    private: int  # bytes at the peak of the larger agent
-    mapped: int  # likewise, with the memory that it shares with its script
+    private: float  # bytes at the peak of the larger agent
+    mapped: float  # likewise, with the memory that it shares with its script
 
 
 HEADER = (
@@ -53,11 +53,11 @@ HEADER = (
 
 
 def lines(row: Row, results: dict[str, list[Result]]) -> Iterator[str]:
-    """Return a line for each arm. Its figures are medians over the repetitions, and its ratios are of those."""
-    medians = {arm: Result._make(map(median, zip(*runs))) for arm, runs in results.items()}
+    """Return a line for each arm. Its figures are means over the repetitions, and its ratios are of those."""
+    means = {arm: Result._make(map(fmean, zip(*runs))) for arm, runs in results.items()}
     absent = Result(0, 0, 0, 0, 0)
-    alone, ddp = medians.get("alone", absent), medians.get("ddp", absent)
-    for arm, m in medians.items():
+    alone, ddp = means.get("alone", absent), means.get("ddp", absent)
+    for arm, m in means.items():
         steps = [1000 * run.step for run in results[arm]]
         cells = [str(row), arm, f"{1000 * m.step:.2f} ms", f"{min(steps):.2f} to {max(steps):.2f}"]
         cells += [ratio(m.step, ddp.step), ratio(m.step, alone.step), ratio(alone.wall, m.wall), ratio(m.reported, 1)]

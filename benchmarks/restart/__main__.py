@@ -24,7 +24,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from benchmarks.common import agents
-from benchmarks.restart.table import HEADER, KILLED_AFTER, ROWS, Row, Sample, Step, line
+from benchmarks.restart.table import HEADER, KILLED_AFTER, ROWS, Row, Sample, Step, figures, line
 
 PEERS = "peer-1", "peer-2"
 INTERVAL = 0.05  # seconds between two samples of memory
@@ -71,7 +71,7 @@ def last_steps(records: Path, peer: str) -> list[Step]:
     return [Step(**fields) for fields in agents.json_lines(record)[1:]]
 
 
-def run(row: Row, options: argparse.Namespace) -> str:
+def run(row: Row, options: argparse.Namespace) -> list[float]:
     with tempfile.TemporaryDirectory() as folder:
         project, records, log = (Path(folder, name) for name in ("project", "records", "log"))
         project.mkdir()
@@ -87,7 +87,7 @@ def run(row: Row, options: argparse.Namespace) -> str:
             )
         try:
             memory = watch(process, records, options)
-            return line(row, options.mbit, last_steps(records, PEERS[0]), last_steps(records, PEERS[1]), memory)
+            return figures(row, last_steps(records, PEERS[0]), last_steps(records, PEERS[1]), memory)
         except agents.Failed as error:
             raise agents.Failed(f"{row} has failed: {error}\n{log.read_text()[-2000:]}") from None
         finally:
@@ -106,13 +106,15 @@ def main() -> None:
     listed = "; ".join(f"{number}: {row.weights / 1e6:g} M weights" for number, row in ROWS.items())
     parser.add_argument("--rows", nargs="+", type=int, choices=ROWS, default=list(ROWS), help=listed)
     parser.add_argument("--mbit", type=float, default=1000, help="of each link; default: 1000")
+    parser.add_argument("--repetitions", type=int, default=3, help="default: 3")
     agents.add_options(parser)
     options = parser.parse_args()
     if options.mbit <= 0:
         parser.error(f"--mbit {options.mbit:g}: give a positive rate")
     print(HEADER, flush=True)
     for number in options.rows:
-        print(run(ROWS[number], options), flush=True)
+        runs = [run(ROWS[number], options) for _ in range(options.repetitions)]
+        print(line(ROWS[number], options.mbit, runs), flush=True)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from statistics import median
+from statistics import fmean, median
 from typing import NamedTuple
 
 from benchmarks.common.agents import Failed, megabytes
@@ -45,8 +45,8 @@ HEADER = (
 )
 
 
-def line(row: Row, mbit: float, donor: list[Step], receiver: list[Step], memory: list[list[Sample]]) -> str:
-    """Return the line of a run. receiver has the steps of the restarted script, and memory is that of both peers."""
+def figures(row: Row, donor: list[Step], receiver: list[Step], memory: list[list[Sample]]) -> list[float]:
+    """Return those of a run. receiver has the steps of the restarted script, and memory is that of both peers."""
     before = [step for step in donor if WARM_UP <= step.number <= KILLED_AFTER]
     shared_step = median(b.began - a.began for a, b in zip(before, before[1:]))
     whole = max(len(step.passes) for step in donor)
@@ -55,13 +55,21 @@ def line(row: Row, mbit: float, donor: list[Step], receiver: list[Step], memory:
     if not trained:
         raise Failed("the restarted peer has not trained again")
     missed = row.steps - trained[0].number - len(trained)
-    state = STATE * row.weights
-    transfer = 8 * state / (mbit * 1e6)
-    times = [shared_step, transfer, transfer + 3 * shared_step, trained[0].passes[0] - receiver[0].began]
-    cells = [f"{row.weights / 1e6:g} M", megabytes(state), *(f"{each:.1f} s" for each in times), str(missed)]
+    found = [shared_step, trained[0].passes[0] - receiver[0].began, missed]
     killed, end = before[-1].began, trained[: STEPS_AFTER + 1][-1].began
     for samples in memory:
         usual = max(size for time, size in samples if before[0].began <= time <= killed)
         further = max(size for time, size in samples if killed <= time <= end) - usual
-        cells.append(f"{further / state:.2f} states")
+        found.append(further / (STATE * row.weights))
+    return found
+
+
+def line(row: Row, mbit: float, runs: list[list[float]]) -> str:
+    """Return the line with the means of some runs' figures."""
+    shared_step, absence, missed, *further = map(fmean, zip(*runs))
+    state = STATE * row.weights
+    transfer = 8 * state / (mbit * 1e6)
+    times = [shared_step, transfer, transfer + 3 * shared_step, absence]
+    cells = [f"{row.weights / 1e6:g} M", megabytes(state), *(f"{each:.1f} s" for each in times), f"{missed:.1f}"]
+    cells += [f"{each:.2f} states" for each in further]
     return f"| {' | '.join(cells)} |"

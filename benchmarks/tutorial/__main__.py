@@ -2,10 +2,9 @@
 
 make build && python3 -m benchmarks.tutorial
 
-The case faults is paced, so that a step takes 8 s on one machine. One of its four machines has half that speed. The
-process of another is killed once, and its launcher starts it again. The case unpaced has two processes with one core
-each. Times are those of the whole command. Runs that have a file in --results are not repeated; use a new folder for a
-new build.
+The job is paced, so that a step takes 8 s on one machine. One of four machines has half that speed. The process of
+another is killed once, and its launcher starts it again. Times are those of the whole command. The table and the curves
+are means of the repetitions. Runs that have a file in --results are not repeated; use a new folder for a new build.
 
 Needs Linux, Go, transformers, accelerate and peft. Leave the machine idle.
 """
@@ -13,7 +12,6 @@ Needs Linux, Go, transformers, accelerate and peft. Leave the machine idle.
 from __future__ import annotations
 
 import argparse
-import math
 import shutil
 import subprocess
 import sys
@@ -21,37 +19,21 @@ import tempfile
 import time
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from statistics import fmean
+from typing import Any
 
 from benchmarks import ROOT
 from benchmarks.common import agents, files, plot
 
-
-class Case(NamedTuple):
-    """A group of machines."""
-
-    title: str
-    row_seconds: tuple[float, ...]  # of each machine; 0: no pacing
-    killed_step: float = math.inf
-
-
-CASES = {
-    # The kill is half-way between two checkpoints.
-    "faults": Case("four machines: one has half the speed, and one is killed at step 35", (0.25, 0.25, 0.25, 0.5), 35),
-    "unpaced": Case("two cores", (0, 0)),
-}
+ROW_SECONDS = 0.25, 0.25, 0.25, 0.5  # of each machine
+KILLED_STEP = 35  # half-way between two checkpoints
+TITLE = f"Training loss of 60 steps on four machines: one has half the speed, and one is killed at step {KILLED_STEP}"
 SYSTEMS = {"starling": "Starling", "alone": "one machine", "torchrun": "torchrun"}  # with their labels
-ENVIRONMENT = {
-    **agents.ENVIRONMENT,
-    "GLOO_SOCKET_IFNAME": "lo",
-    "TOKENIZERS_PARALLELISM": "false",
-    "TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1",  # or torchrun's new processes read the addresses of the dead ones
-}
 
 
-def command_of(system: str, case: Case, shared: str, binary: str) -> list[str]:
-    job = ["job.py", shared, str(case.killed_step), *map(str, case.row_seconds)]
-    machines = len(case.row_seconds)
+def command_of(system: str, shared: str, binary: str) -> list[str]:
+    job = ["job.py", shared, str(KILLED_STEP), *map(str, ROW_SECONDS)]
+    machines = len(ROW_SECONDS)
     if system == "torchrun":
         torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1"]
         return [*torchrun, f"--nproc-per-node={machines}", "--max-restarts=1", *job]
@@ -59,19 +41,18 @@ def command_of(system: str, case: Case, shared: str, binary: str) -> list[str]:
     return [*launcher, sys.executable, *job]
 
 
-def run(system: str, case: Case, binary: str, log: Path) -> dict[str, Any]:
+def run(system: str, binary: str, log: Path) -> dict[str, Any]:
     """Return the seconds of the command, its held-out loss, and the time at which each training loss first appeared."""
     with tempfile.TemporaryDirectory() as project, tempfile.TemporaryDirectory() as shared, log.open("w") as output:
         shutil.copy(ROOT / "python/examples/docstrings.py", project)
         shutil.copy(Path(__file__).with_name("job.py"), project)
-        call = partial(subprocess.call, cwd=project, env=ENVIRONMENT, stdout=output, stderr=output)
+        call = partial(subprocess.call, cwd=project, env=agents.ENVIRONMENT, stdout=output, stderr=output)
         has_downloaded = call([sys.executable, "-c", "import docstrings; docstrings.build_trainer()"]) == 0
         began = time.time()
-        if not has_downloaded or call(command_of(system, case, shared, binary)):
+        if not has_downloaded or call(command_of(system, shared, binary)):
             raise agents.Failed(f"{system} has failed: see {log}")
         seconds = time.time() - began
-        expects_kill = system != "alone" and case.killed_step < math.inf
-        if expects_kill and not Path(shared, "killed").exists():
+        if system != "alone" and not Path(shared, "killed").exists():
             raise agents.Failed(f"no process of {system} was killed: see {log}")
         logs = agents.json_lines(Path(shared, "logs"))
     curve: dict[int, tuple[float, float]] = {}
@@ -82,31 +63,32 @@ def run(system: str, case: Case, binary: str, log: Path) -> dict[str, Any]:
     return {"seconds": seconds, "held_out": held_out, "curve": list(curve.values())}
 
 
-def compare(name: str, options: argparse.Namespace) -> None:
-    """Print the rows of a case, and write its plot."""
+def compare(options: argparse.Namespace) -> None:
+    """Print the table, and write the plot."""
+    print("| system | whole command (range) | held-out loss |\n|---|---|---|")
     curves = {}
     for system in options.systems:
-        path = options.results / f"{name}-{system}.json"
-        result = files.stored(path, partial(run, system, CASES[name], options.binary, path.with_suffix(".log")))
-        print(f"| {name} | {SYSTEMS[system]} | {result['seconds']:.0f} s | {result['held_out']:.3f} |", flush=True)
-        curves[f"{SYSTEMS[system]}: {result['seconds']:.0f} s"] = result["curve"]
-    picture = plot.svg(f"Training loss of 60 steps on {CASES[name].title}", "seconds since the command began", curves)
-    (options.results / f"{name}.svg").write_text(picture)
+        paths = [files.named(options.results, system, repetition) for repetition in range(options.repetitions)]
+        runs = [files.stored(path, partial(run, system, options.binary, path.with_suffix(".log"))) for path in paths]
+        times, loss = [each["seconds"] for each in runs], fmean(each["held_out"] for each in runs)
+        seconds = f"{fmean(times):.0f} s"
+        print(f"| {SYSTEMS[system]} | {seconds} ({min(times):.0f} to {max(times):.0f}) | {loss:.3f} |", flush=True)
+        points = zip(*(each["curve"] for each in runs))
+        curves[f"{SYSTEMS[system]}: {seconds}"] = [list(map(fmean, zip(*point))) for point in points]
+    (options.results / "faults.svg").write_text(plot.svg(TITLE, "seconds since the command began", curves))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(
         "python3 -m benchmarks.tutorial", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
+    parser.add_argument("--repetitions", type=int, default=3, help="default: 3")
     parser.add_argument("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
     parser.add_argument("--binary", type=agents.program, default=str(ROOT / "bin/starling"))
     parser.add_argument("--results", type=Path, default=ROOT / "bin/tutorial", help="default: bin/tutorial")
     options = parser.parse_args()
     options.results.mkdir(parents=True, exist_ok=True)
-    print("| case | system | whole command | held-out loss |\n|---|---|---|---|")
-    for name in options.cases:
-        compare(name, options)
+    compare(options)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 make build && PYTHONPATH=python python3 -m benchmarks.workloads
 
 Each workload trains with three seeds alone, and then with real agents in each arm. A cell of the table has the mean
-score of the peers relative to the worst lone score, and how many times fewer samples a peer has trained. Lower scores
+score of the peers relative to the mean lone score, and how many times fewer samples a peer has trained. Lower scores
 are better. The command fails if a cell is worse by more than 3 %. Runs that have a file in --results are not repeated;
 use a new folder for a new build.
 
@@ -42,14 +42,14 @@ def measure(workload: str, arm: str, seed: int, options: argparse.Namespace) -> 
 
 
 def compare(workload: str, options: argparse.Namespace) -> dict[str, list[Result]]:
-    """Return the runs of each arm, with scores relative to the worst lone one, and print the workload's row."""
+    """Return the runs of each arm, with scores relative to the mean lone one, and print the workload's row."""
     with ThreadPoolExecutor(options.at_once) as pool:
         lone = [run.score for run in pool.map(lambda seed: measure(workload, "alone", seed, options), LONE_SEEDS)]
         pending = {
             arm: [pool.submit(measure, workload, arm, seed, options) for seed in options.seeds] for arm in options.arms
         }
     arms = {
-        arm: [Result(run.result().score / max(lone) - 1, run.result().saving) for run in each]
+        arm: [Result(run.result().score / fmean(lone) - 1, run.result().saving) for run in each]
         for arm, each in pending.items()
     }
     cells = [f"{100 * mean.score:+.0f} %, {mean.saving:.1f}x" for mean in map(mean_of, arms.values())]
