@@ -3,10 +3,14 @@ package consensus
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/policy"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
@@ -74,7 +78,7 @@ func TestThresholdTimes(t *testing.T) {
 		property.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 			g := randomGraph(root, n)
-			tree, used := topology.SpanningTree(g, func(int) bool { return false }), map[topology.Edge]bool{}
+			tree, used := policy.DeepTree(g, func(int) bool { return false }), map[topology.Edge]bool{}
 			d := thresholds{n: n, step: exponentialSteps(root), late: late}
 			d.next = func(finish []Time) Time { return useNext(tree, used, finish) }
 			d.compare(t, r, g, Options{Recipe: "dybw", Late: late}, root)
@@ -103,7 +107,7 @@ func TestCarryTimes(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g, step := randomGraph(root, n), exponentialSteps(root)
-		tree := topology.SpanningTree(g, func(int) bool { return false })
+		tree := policy.DeepTree(g, func(int) bool { return false })
 		got := closings(t, g, Options{Recipe: "dybw", Late: Carry}, root, 60_000_000)
 		begun := make([]Time, n)
 		used := map[topology.Edge]bool{}
@@ -126,7 +130,7 @@ func TestEveryCycleUsesTheTree(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := randomGraph(root, n)
-		tree := topology.SpanningTree(g, func(int) bool { return false })
+		tree := policy.DeepTree(g, func(int) bool { return false })
 		w := newNetwork(t, g, Options{Recipe: "dybw"}, nil)
 		w.step = exponentialSteps(root)
 		w.latency = func(Peer, Peer) Duration { return 1 }
@@ -215,5 +219,44 @@ func TestCyclesOfOtherListsAreNotSaved(t *testing.T) {
 	m.Step(2, Rewired{Epoch: 7, Members: []Peer{"b", "c"}, Graph: ring(2, 1)})
 	if tree := m.State().Tree; len(tree.Used) != 0 || tree.Open != 4 {
 		t.Errorf("saved edges of the old member list: %+v", tree)
+	}
+}
+
+// A peer takes more steps the more edges of the tree it has, and its data count by its steps.
+func TestEqualPeersTakeEqualSharesOfTheSteps(t *testing.T) {
+	for _, g := range []*topology.Graph{ring(6, 2), ring(8, 4)} {
+		w := newNetwork(t, g, Options{Recipe: "dybw"}, nil)
+		w.step = jitter(2, nil)
+		w.run(300_000)
+		total := 0.0
+		for _, m := range w.peers {
+			total += float64(m.Steps())
+		}
+		for name, m := range w.peers {
+			if share := float64(m.Steps()) * float64(g.N()) / total; math.Abs(share-1) > 0.1 {
+				t.Errorf("%s takes %.2f times the mean steps of %d peers", name, share, g.N())
+			}
+		}
+	}
+}
+
+// Releases before 0.6.0 use another tree.
+func TestRoundsCloseBesideReleasedPeers(t *testing.T) {
+	const peers = 6
+	for released := range 1 << peers {
+		w := newNetwork(t, ring(peers, 2), Options{Recipe: "dybw"}, nil)
+		w.step = jitter(2, nil)
+		w.rebuild(recipe.Complete(Options{Recipe: "dybw"}), func(name Peer, p *engine.Policy) {
+			if released>>slices.Index(w.names, name)&1 == 1 {
+				closer := p.Rule.(*policy.Mutual).Closer.(*policy.EdgeCloser)
+				closer.Cover, closer.Released = closer.Released, nil
+			}
+		})
+		w.run(30_000)
+		for name, m := range w.peers {
+			if m.Steps() < 15 {
+				t.Fatalf("released peers %06b: %s has taken %d steps", released, name, m.Steps())
+			}
+		}
 	}
 }

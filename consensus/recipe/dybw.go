@@ -26,7 +26,11 @@ var dybwRecipe = definition{
 	defaults: func(o *Options) { setDefault(&o.Late, Skip) },
 	traits:   always(Agreed | Covered),
 	build: func(o Options) engine.Policy {
-		return buildMutual(o, policy.Mutual{Closer: &policy.EdgeCloser{Cover: &treeCover{}}})
+		closer := &policy.EdgeCloser{
+			Cover:    &treeCover{span: policy.DeepTree},
+			Released: &treeCover{span: topology.SpanningTree},
+		}
+		return buildMutual(o, policy.Mutual{Closer: closer})
 	},
 	advise: func(o Options, w *warnings) {
 		w.add(o.Late == Carry, "W005 carry-waits",
@@ -40,18 +44,20 @@ func buildMutual(o Options, p policy.Mutual) engine.Policy {
 }
 
 // treeCover is a spanning tree of the reachable members, with slow members as leaves. All peers derive the same tree.
+// A peer with many of its edges waits less than the others, so its data count more, and it delays them if it is slow.
 type treeCover struct {
+	span   func(g *topology.Graph, leaf func(int) bool) []topology.Edge
 	edges  []policy.Edge // sorted
 	used   []bool
 	unused int
 }
 
 func (t *treeCover) Init(view protocol.Rewired, reachable []bool) {
-	*t = treeCover{}
+	*t = treeCover{span: t.span}
 	if reachable == nil {
 		return
 	}
-	for _, e := range topology.SpanningTree(induced(view.Graph, reachable), func(v int) bool {
+	for _, e := range t.span(induced(view.Graph, reachable), func(v int) bool {
 		return view.Roster.Slow()[v]
 	}) {
 		t.edges = append(t.edges, policy.Edge{e.U, e.V})

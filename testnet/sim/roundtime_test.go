@@ -86,8 +86,8 @@ func TestDybwRoundTimes(t *testing.T) {
 	}
 }
 
-// check compares the table with the reference model on the path 0..N-1, from which the table was computed, and the
-// machines with the reference model on their own spanning tree.
+// check compares the table and the machines with the reference model on the path 0..N-1. The table was computed from
+// that path, and it is the spanning tree of the machines.
 func (c roundCase) check(t *testing.T) {
 	l := fixture{graph: randomConnected(c.peers, c.edges, 1), law: c.law, laws: c.laws, seed: 1}
 	l.slow = map[int]bool{0: c.laws != nil}
@@ -95,14 +95,13 @@ func (c roundCase) check(t *testing.T) {
 	for i := 1; i < c.peers; i++ {
 		path = append(path, topology.Edge{U: i - 1, V: i})
 	}
-	tree := topology.SpanningTree(l.graph, func(i int) bool { return l.slow[i] })
 	barrier := ideal{lab: l}.barrier()
 	for late, want := range map[consensus.Late]float64{
 		consensus.Abort: c.abort, consensus.Carry: c.carry, consensus.Skip: c.skip,
 	} {
 		within(t, string(late)+" on a path", ideal{l, path, late}.round()/barrier, want, 0.05)
 		l.options = consensus.Options{Recipe: "dybw", Late: late}
-		within(t, string(late)+" of the machines", roundTime(t, l, 2000), ideal{l, tree, late}.round(), 0.05)
+		within(t, string(late)+" of the machines", roundTime(t, l, 2000), ideal{l, path, late}.round(), 0.05)
 	}
 }
 

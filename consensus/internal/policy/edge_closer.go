@@ -16,6 +16,9 @@ import (
 // the next cycle. A peer adopts any higher cycle number that it receives.
 type EdgeCloser struct {
 	Cover Cover
+	// Released is the cover of releases before 0.6.0, or nil if that is Cover. Peers with different covers would wait
+	// for each other for ever, so all use this one from releasedCycle on.
+	Released Cover
 
 	reach     Reachability
 	version   int // of the membership
@@ -70,12 +73,12 @@ func (c *EdgeCloser) sync(m *engine.Machine) {
 			c.maxRounds++
 		}
 	}
-	c.Cover.Init(view, reachable)
+	c.cover().Init(view, reachable)
 	for _, e := range used {
 		c.mark(e)
 	}
-	if c.Cover.Complete() { // the remaining edges led to unreachable members
-		c.beginCycle(c.cycle + 1)
+	if c.cover().Complete() { // the remaining edges led to unreachable members
+		c.beginCycle(m, c.cycle+1)
 	}
 }
 
@@ -83,10 +86,13 @@ func (c *EdgeCloser) sync(m *engine.Machine) {
 func (c *EdgeCloser) TryClose(m *engine.Machine) bool {
 	c.reach.AnnounceGone(m)
 	c.sync(m)
+	if c.Released != nil && c.cycle < releasedCycle && m.Any(isReleased) {
+		c.beginCycle(m, releasedCycle)
+	}
 	if !c.SyncRound(m).Late {
 		for n := range m.Live() {
 			edge := edgeBetween(m, m.Self(), n.Name)
-			if e := n.Inbox.At(m.Round()); e != nil && e.Estimate != nil && c.Cover.Wants(edge) {
+			if e := n.Inbox.At(m.Round()); e != nil && e.Estimate != nil && c.cover().Wants(edge) {
 				c.announce(m, edge)
 				break
 			}
@@ -160,7 +166,7 @@ func (c *EdgeCloser) record(m *engine.Machine, e protocol.Established) bool {
 	isNew, other := e.Round >= c.open, e.Other(m.Self())
 	c.open = max(c.open, e.Round+1)
 	if e.Cycle > c.cycle {
-		c.beginCycle(e.Cycle)
+		c.beginCycle(m, e.Cycle)
 	}
 	if e.Cycle == c.cycle && c.mark(edgeBetween(m, e.U, e.V)) {
 		isNew = true
@@ -171,20 +177,44 @@ func (c *EdgeCloser) record(m *engine.Machine, e protocol.Established) bool {
 	if e.Round == m.Round() && other != "" {
 		c.partner, c.partnerRound = other, e.Round+1
 	}
-	if c.Cover.Complete() {
-		c.beginCycle(c.cycle + 1)
+	if c.cover().Complete() {
+		c.beginCycle(m, c.cycle+1)
 	}
 	return isNew
 }
 
-func (c *EdgeCloser) beginCycle(cycle uint64) {
+func (c *EdgeCloser) beginCycle(m *engine.Machine, cycle uint64) {
+	before := c.cover()
 	c.cycle, c.used = cycle, nil
-	c.Cover.Reset()
+	if c.cover() != before {
+		c.cover().Init(m.Membership(), c.reachable)
+	}
+	c.cover().Reset()
 }
+
+// releasedCycle is the cycle to which a peer moves when it has a neighbour with the Released cover. All others adopt
+// that cycle, whatever their release: it is half of what protocol.TooFarAhead allows.
+const releasedCycle = 1 << 39
+
+func (c *EdgeCloser) cover() Cover {
+	if c.Released != nil && c.cycle >= releasedCycle {
+		return c.Released
+	}
+	return c.Cover
+}
+
+// Annotate implements engine.Annotator. The weight tells this peer from one that knows only the Released cover.
+func (c *EdgeCloser) Annotate(_ *engine.Machine, e *protocol.Estimate) {
+	if c.Released != nil {
+		e.Weight = 1
+	}
+}
+
+func isReleased(n *engine.Neighbour) bool { return n.Replica.Seq > 0 && n.Replica.Weight == 0 }
 
 // mark adds an edge to the cycle and reports whether it was new.
 func (c *EdgeCloser) mark(e Edge) bool {
-	if slices.Contains(c.used, e) || len(c.used) >= c.maxEdges || !c.Cover.Mark(e) {
+	if slices.Contains(c.used, e) || len(c.used) >= c.maxEdges || !c.cover().Mark(e) {
 		return false
 	}
 	c.used = append(c.used, e)
@@ -234,7 +264,7 @@ func (c *EdgeCloser) Load(m *engine.Machine, s protocol.State) {
 		return
 	}
 	c.sync(m)
-	c.cycle = s.Tree.Cycle
+	c.beginCycle(m, s.Tree.Cycle)
 	for _, e := range s.Tree.Used {
 		if e[0] >= 0 && e[0] < e[1] && e[1] < len(m.Membership().Members) {
 			c.mark(e)

@@ -37,7 +37,8 @@ type handshake struct {
 	active      int // edges
 }
 
-// Closer decides when a round of Mutual closes. It may also implement engine.LinkObserver and engine.Checkpointer.
+// Closer decides when a round of Mutual closes. It may also implement engine.LinkObserver, engine.Annotator and
+// engine.Checkpointer.
 type Closer interface {
 	// TryClose is called after the peer has published. It returns true if the round is closed.
 	TryClose(m *engine.Machine) bool
@@ -213,6 +214,13 @@ func (p *Mutual) LinkUp(m *engine.Machine, n *engine.Neighbour) {
 	if h := &p.handshake; m.Waiting() && h.intentsSent {
 		h.included = slices.DeleteFunc(h.included, func(other *engine.Neighbour) bool { return other == n })
 		m.SendIntent(n, m.Round(), false)
+	}
+}
+
+// Annotate implements engine.Annotator.
+func (p *Mutual) Annotate(m *engine.Machine, e *protocol.Estimate) {
+	if a, ok := p.Closer.(engine.Annotator); ok {
+		a.Annotate(m, e)
 	}
 }
 
