@@ -95,8 +95,8 @@ func settlesIn(o Options, slow bool) (low, high float64) {
 		return 0.95, 1.05
 	case o.Robust != "" && o.Share == BySpeed: // the peer whose share has the different data may look like an attacker
 		return 0, 1.05
-	case o.Robust != "": // a looks like an attacker at any speed
-		return 0, 0.35
+	case rejectsA(o):
+		return 0, 0.25
 	case !slow || o.Share == BySpeed:
 	case o.Recipe == "backup" && mutual && o.Late == Abort: // a never finishes a block
 		return 0, 0.05
@@ -119,9 +119,17 @@ func settlesIn(o Options, slow bool) (low, high float64) {
 	return 0.85, 1.15
 }
 
+// rejectsA reports whether peer a looks like an attacker at any speed. Its own estimate then stays apart, by as much as
+// its steps outweigh its mixes, and says nothing about the weight of its data at the others.
+func rejectsA(o Options) bool { return o.Robust != "" && o.Share == "" }
+
 // checkSettles runs a composition on skewedData.
 func checkSettles(t *testing.T, c Composition, factor float64) error {
-	got, apart := runSkewed(t, c.Options, factor, 1_500_000)
+	var omitted Peer
+	if rejectsA(c.Options) {
+		omitted = "a"
+	}
+	got, apart := runSkewedWithout(t, c.Options, factor, 1_500_000, omitted)
 	if low, high := settlesIn(c.Options, factor > 1); !(got >= low && got <= high) || apart > 6 {
 		return fmt.Errorf("%s\none peer %v times slower: %.3f, want %v to %v; %.3f apart; %v",
 			describe(c.Options), factor, got, low, high, apart, c.Warnings)
@@ -138,6 +146,7 @@ func TestSlowPeersDataCount(t *testing.T) {
 		{Recipe: "backup", Late: Abort},
 		{Recipe: "backup", Mix: Latest},
 		{Recipe: "dybw", Late: Carry},
+		{Recipe: "weighted", Robust: Trim, Gamma: 0.5},
 		{Recipe: "dpsgd", Budget: 4000},
 		{Recipe: "quorum", Mix: Fresh},
 		{Recipe: "quorum", Quorum: 4},

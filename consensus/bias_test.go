@@ -12,6 +12,11 @@ import (
 // runSkewed trains on skewedData with peer a slower by factor. It returns the mean of the estimates and their largest
 // spread over the second half of the run.
 func runSkewed(t *testing.T, o Options, factor float64, until Time) (mean, apart float64) {
+	return runSkewedWithout(t, o, factor, until, "")
+}
+
+// runSkewedWithout leaves the estimate of one peer out of the mean.
+func runSkewedWithout(t *testing.T, o Options, factor float64, until Time, omitted Peer) (mean, apart float64) {
 	w := newNetwork(t, acceptedGraph(o, ring(6, 2)), o, func(_ int, c *Config) { c.Params = []float32{0} })
 	w.step = jitter(2, map[Peer]float64{"a": factor})
 	w.learn = towards(0.02, skewedData)
@@ -21,9 +26,11 @@ func runSkewed(t *testing.T, o Options, factor float64, until Time) (mean, apart
 			return
 		}
 		least, most := math.Inf(1), math.Inf(-1)
-		for _, m := range w.peers {
+		for name, m := range w.peers {
 			x := float64(m.Params()[0])
-			sum, count = sum+x, count+1
+			if name != omitted {
+				sum, count = sum+x, count+1
+			}
 			least, most = min(least, x), max(most, x)
 		}
 		apart = max(apart, most-least)
