@@ -94,6 +94,9 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 	j.lastTrained, j.witnessed = j.now, reached
 }
 
+// RecordEnding counts the time from the last step to the final model, which one machine would not need.
+func (j *Job) RecordEnding(took protocol.Duration) { j.elapsed += seconds(float64(took)) }
+
 // loneStep returns this peer's time for a step by itself. An average would keep the warm-up of a shared run for long,
 // although its blocks bring a robust time.
 func (j *Job) loneStep(done protocol.Trained) float64 {

@@ -20,7 +20,7 @@ type Status struct {
 	Averaged bool    // the model has been averaged with a neighbour's, also before a restart
 
 	// Speedup is the time that the fastest peer alone would have needed for the steps that this peer has witnessed,
-	// over the time that they took. It is 0 until it is measured.
+	// over the time that they took, and at last also that of the ending. It is 0 until it is measured.
 	Speedup   float64
 	Remaining protocol.Duration // estimated; 0: unknown
 

@@ -171,6 +171,9 @@ func (e *ending) becomeEnded(m *Machine) {
 	} else if e.together() && !e.hurried {
 		m.job.Settle(m.job.Shortfall())
 	}
+	if e.cause == reachedTotal {
+		m.job.RecordEnding(m.now.Sub(e.began))
+	}
 	e.stage = ended
 	e.deadline = consensus.Never
 	m.emit(e.report)

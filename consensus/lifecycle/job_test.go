@@ -46,6 +46,22 @@ func TestMorePeersFinishSoonerAtTheLoneLoss(t *testing.T) {
 	}
 }
 
+// On a slow link, the final average and the agreement take a large part of a short run.
+func TestTheSpeedupIncludesTheEnding(t *testing.T) {
+	r := newRun(t, "trickle", 200, equal(4), func(r *run) {
+		for i := range r.config.Peers {
+			r.config.Peers[i].Link.Rate = 32 * dimension * float64(consensus.Second/stepTime) / 8 // a model in eight steps
+		}
+	})
+	sooner := r.finish()
+	if ending := r.ended["p0"].Sub(r.lastStep); ending < stepTime.Times(15) {
+		t.Fatalf("the ending has taken only %v", ending)
+	}
+	if reported := r.status["p0"].Speedup; math.Abs(reported/sooner-1) > 0.1 {
+		t.Errorf("a run that ends %.2f times sooner reports %.2f", sooner, reported)
+	}
+}
+
 // With momentum, a gradient that is half a step late makes a rate unstable that is safe on one machine.
 func TestOldEstimatesDoNotMakeMomentumUnstable(t *testing.T) {
 	r := newRun(t, "auto", 300, equal(4), func(r *run) {
