@@ -72,12 +72,17 @@ def join_ddp(model: Any, job: Job) -> Member:
     """The exchange overlaps with the step, because it is a part of the backward pass, and the pause follows that."""
     torch.distributed.init_process_group("gloo")
     ddp: Any = torch.nn.parallel.DistributedDataParallel
-    # Under gloo, the reductions of several buckets can cross. Looking for unused parameters keeps the first layout.
-    wrapped = ddp(model, init_sync=False, broadcast_buffers=False, bucket_cap_mb=1024, find_unused_parameters=True)
+    wrapped = ddp(model, init_sync=False, broadcast_buffers=False, bucket_cap_mb=1024)  # under gloo, buckets can cross
     power: Any = powerSGD_hook
     state = power.PowerSGDState(None, job.settings.rank, orthogonalization_epsilon=1e-8)
-    state.start_powerSGD_iter = 0  # the constructor demands two uncompressed steps, in which the layout could change
     wrapped.register_comm_hook(state, power.powerSGD_hook)
+    # The hook usually sends two whole gradients, while DDP orders its bucket. Two untimed passes save it that.
+    state.start_powerSGD_iter = 0
+    for row in torch.arange(4).view(2, 1, 2):
+        wrapped(row, labels=row).loss.backward()
+        model.zero_grad()
+    for memory in state.error_dict, state.p_memory_dict, state.q_memory_dict:
+        memory.clear()
     return alone(model, job)._replace(model=wrapped)
 
 
