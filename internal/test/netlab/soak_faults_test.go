@@ -162,9 +162,14 @@ func (s *soak) lose(h *Server, r role) {
 	} else {
 		s.signal(h, r, syscall.SIGKILL)
 	}
-	s.members = slices.DeleteFunc(s.members, func(m *Server) bool { return m == h })
-	s.usage.forget(h)
+	s.drop(h)
 	s.awaitTraining("the others train on", s.members...)
+}
+
+// drop exempts a host from further faults, waits and readings.
+func (s *soak) drop(h *Server) {
+	s.members = slices.DeleteFunc(s.members, func(m *Server) bool { return m == h })
+	delete(s.usage.series, "disk of "+h.Name)
 }
 
 // stopAndResume stops all peers, and repeats the first command. Each script must continue where it has stopped.

@@ -66,19 +66,28 @@ type entry struct {
 	Step     int
 	Loss     float64
 	EvalLoss float64 `json:"eval_loss"`
+	Ahead    bool    // a plain loop has fallen behind, and has passed this step with the later model of another peer
 }
 
 func checkHistory(t testing.TB, got, want []entry) {
 	t.Helper()
-	worst := 0.0
+	worst, ahead := 0.0, 0
 	for i, w := range want {
 		if i >= len(got) || got[i].Step != w.Step {
 			t.Errorf("the log has %d entries, want %d; it differs from entry %d on: %+v", len(got), len(want), i, w)
 			return
 		}
+		if got[i].Ahead {
+			ahead++
+			continue
+		}
 		worst = max(worst, math.Abs(got[i].Loss-w.Loss), math.Abs(got[i].EvalLoss-w.EvalLoss))
 	}
-	t.Logf("the %d entries of the log differ from the lone script's by at most %.2g", len(want), worst)
+	t.Logf("%d of the log's %d entries are from a later model; the others differ from the lone script's by at most %.2g",
+		ahead, len(want), worst)
+	if ahead > len(want)/2 {
+		t.Error("want at least half of the entries from the model of their step")
+	}
 	if len(got) != len(want) || !(worst <= networkTolerance) {
 		t.Errorf("the log has %d entries; want %d that differ by at most %v", len(got), len(want), networkTolerance)
 	}

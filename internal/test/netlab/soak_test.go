@@ -108,6 +108,7 @@ func (s *soak) runLoop() {
 	s.makeFaulty(s.servers[4])
 	s.begin(len(s.servers))
 	s.awaitExclusion()
+	s.drop(s.wrong) // a long pause would end it, because an excluded peer must not train by itself
 	s.injectFaults(s.commonFaults, []event{
 		{0.5, func() { s.lose(s.servers[3], scriptRole) }}, {0.7, func() { s.lose(s.servers[0], anyRole) }},
 	})

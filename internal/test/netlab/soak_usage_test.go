@@ -173,9 +173,6 @@ func (s *soak) sample() {
 	}
 }
 
-// forget drops the readings of a host that has left the run.
-func (u *usage) forget(h *Server) { delete(u.series, "disk of "+h.Name) }
-
 // The most that a median may grow from the second quarter of the run to the last, in MB. In an hour, a leak of one
 // gradient in every 25 steps exceeds the first, and keeping every fifth of the script's checkpoints the second. The
 // script's output and the Trainer's log do grow.

@@ -11,13 +11,14 @@ model.train()
 loader = torch.utils.data.DataLoader(tallied.Samples(tallied.SAMPLES), tallied.BATCH, shuffle=True)
 history = []
 for step, batch in enumerate(loader, 1):
+    trained = int((model.tally.weight > 0.5).sum()) // tallied.BATCH  # the steps that the model holds
     loss = model(**batch)["loss"]
     loss.backward()
     optimizer.step()
     optimizer.zero_grad()
     schedule.step()
     if step % 5 == 0 or step == tallied.STEPS:
-        history.append({"step": step, "loss": loss.item()})
+        history.append({"step": step, "loss": loss.item(), "ahead": trained != step - 1})
         tallied.report(step)
 model.save_pretrained("out")
 Path("out/trainer_state.json").write_text(json.dumps({"log_history": history}))
