@@ -1,22 +1,22 @@
 # shellcheck shell=bash disable=SC2034 # the scripts that source this file read its variables
 # Installs what .ci/run and .ci/release-check need. Both source this file in the root of the repository.
 
-GOLANGCI_LINT=v2.12.2
+GOLANGCI_LINT=v2.16.0
 GOFUMPT=v0.12.0
 GOTESTSUM=v1.13.0
 RUFF=0.17.8
-AXE_CORE=4.14.1
+UV=0.14.1
+AXE_CORE=4.14.2
 TYPESCRIPT=5.9.3
 
-# The environment of the Python tests.
-TORCH=2.14
+# The environment of the Python tests, for the Python of .python-version. Keras needs h5py, which has no build for 3.15.
 LIBRARIES=(
-  'accelerate==1.16.*' 'datasets==5.2.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.20.*'
+  'torch==2.16.*' 'jax==0.12.*' pip
+  'accelerate==1.16.*' 'datasets==5.3.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.21.*'
   'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest pytest-xdist tensorboard uv
   'opacus==1.6.*' 'ipykernel==7.4.*' 'jupyter_client==8.10.*' 'schedulefree==1.4.*'
   'lion-pytorch==0.2.*' 'prodigyopt==1.1.*'
   'wandb==0.32.*' 'mlflow-skinny==3.19.*'
-  'jax==0.12.*; python_version >= "3.12"' 'jax; python_version < "3.12"'
 )
 
 # What takes minutes to make again is kept here, for all clones.
@@ -36,18 +36,8 @@ tool() { # name version package
   fi
 }
 
-# built_tool is like tool, but takes conda-forge's build if micromamba is present and finds one.
-built_tool() { # name version package
-  if [[ ! -x bin/$1-$2 ]] && command -v micromamba >/dev/null &&
-    micromamba create -qy -p "$PWD/bin/conda" --override-channels -c conda-forge --no-deps "$1=${2#v}"; then
-    cp "bin/conda/bin/$1" "bin/$1-$2"
-  fi
-  rm -rf bin/conda
-  tool "$@"
-}
-
 tools() { # golangci-lint takes minutes to compile
-  built_tool golangci-lint "$GOLANGCI_LINT" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+  tool golangci-lint "$GOLANGCI_LINT" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
   tool gofumpt "$GOFUMPT" mvdan.cc/gofumpt
 }
 
@@ -114,10 +104,17 @@ packages() {
   "$PYTHON" -m compileall -q python/starling # the tests write no bytecode, and each script would compile the package
 }
 
-# libraries installs each choice of TORCH and LIBRARIES once, and links bin/current to it.
+# from_pypi installs a program at a version once, into bin/NAME-VERSION.
+from_pypi() { # name version
+  if [[ ! -x bin/$1-$2/bin/$1 ]]; then
+    /usr/bin/python3 -m pip install --quiet --upgrade --only-binary :all: --target "bin/$1-$2" "$1==$2" >&2
+  fi
+}
+
+# libraries installs each choice of Python and LIBRARIES once, and links bin/current to it.
 libraries() {
   local dir
-  dir=$CACHE/python-$(cksum <<<"$TORCH ${LIBRARIES[*]}" | cut -d' ' -f1)
+  dir=$CACHE/python-$(cksum <<<"$(<.python-version) ${LIBRARIES[*]}" | cut -d' ' -f1)
   if [[ ! -f $dir/installed ]]; then
     install_libraries "$dir"
   fi
@@ -127,24 +124,17 @@ libraries() {
   fi
 }
 
-# install_libraries prefers conda-forge's build for CPUs only, because pip downloads gigabytes of CUDA libraries on Linux.
+# install_libraries uses uv, which reads .python-version and downloads that Python if the machine lacks it.
 install_libraries() {
-  local dir=$1
-  rm -rf "$dir"
-  if ! command -v micromamba >/dev/null ||
-    ! micromamba create -qy -p "$dir" --override-channels -c conda-forge python=3.13 pip "pytorch-cpu=$TORCH"; then
-    python3 -c 'import ensurepip' 2>/dev/null || apt_install python3-venv
-    python3 -m venv --clear "$dir"
-  fi
-  "$dir/bin/python" -m pip install --quiet --no-compile "torch==$TORCH.*" "${LIBRARIES[@]}"
+  local dir=$1 uv=bin/uv-$UV/bin/uv
+  packages
+  from_pypi uv "$UV"
+  "$uv" venv --quiet --system-certs --clear --no-project "$dir"
+  "$uv" pip install --quiet --system-certs --python "$dir" "${LIBRARIES[@]}"
   touch "$dir/installed"
 }
 
-# run_ruff installs the pinned ruff once, into bin/, and runs it.
 run_ruff() {
-  local dir="bin/ruff-$RUFF"
-  if [[ ! -x $dir/bin/ruff ]]; then
-    /usr/bin/python3 -m pip install --quiet --upgrade --only-binary :all: --target "$dir" "ruff==$RUFF" >&2
-  fi
-  "$dir/bin/ruff" "$@" --no-cache --config ruff.toml
+  from_pypi ruff "$RUFF"
+  "bin/ruff-$RUFF/bin/ruff" "$@" --no-cache --config ruff.toml
 }
