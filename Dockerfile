@@ -1,5 +1,5 @@
 # The image has the agent and its built-in models. See docs/CLUSTERS.md for training scripts.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -15,7 +15,7 @@ PARTS     ?=
 BASE      ?=
 
 GOFUMPT   := bin/gofumpt-v0.12.0
-HATCHLING := bin/hatchling-1.27.0
+HATCHLING := bin/hatchling-1.33.0
 
 .DEFAULT_GOAL := build
 

@@ -7,7 +7,7 @@ GOTESTSUM=v1.13.0
 RUFF=0.17.8
 UV=0.14.1
 AXE_CORE=4.14.2
-TYPESCRIPT=5.9.3
+TYPESCRIPT=7.1.2
 
 # The environment of the Python tests, for the Python of .python-version. Keras needs h5py, which has no build for 3.15.
 LIBRARIES=(
@@ -78,19 +78,18 @@ programs() {
   fi
 }
 
-# npm_package unpacks a package from npm once, into bin/NAME-VERSION.
+# npm_package installs a package from npm once, into bin/NAME-VERSION/node_modules.
 npm_package() { # name version
   local dir="bin/$1-$2"
-  if [[ ! -f $dir/package.json ]]; then
+  if [[ ! -d $dir/node_modules/$1 ]]; then
     hash npm 2>/dev/null || apt_install npm
-    mkdir -p "$dir"
-    (cd "$dir" && tar xzf "$(npm pack --silent "$1@$2")" --strip-components=1 && rm ./*.tgz)
+    npm install --loglevel=error --no-audit --ignore-scripts --prefix "$dir" "$1@$2"
   fi
 }
 
 axe() {
   npm_package axe-core "$AXE_CORE"
-  cp "bin/axe-core-$AXE_CORE/axe.min.js" bin/
+  cp "bin/axe-core-$AXE_CORE/node_modules/axe-core/axe.min.js" bin/
 }
 
 # packages installs Debian's Python, with the oldest PyTorch that the package supports, and mypy. PYTHON makes the Go
