@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Callable
+from types import TracebackType
 from typing import Any
 
 CAUSES = {
@@ -21,6 +24,26 @@ class Stopped(SystemExit, KeyboardInterrupt):
 
     A script's handler for Ctrl-C catches it, and so does a with block of the mesh. Uncaught, it exits with status 0.
     """
+
+    def __init__(self, *args: object) -> None:
+        super().__init__(*args)
+        if not isinstance(sys.excepthook, _QuietExit):
+            sys.excepthook = _QuietExit(sys.excepthook)
+
+
+class _QuietExit:
+    """Treats an uncaught Stopped as a SystemExit. From 3.14, Python would print it and end the process with SIGINT."""
+
+    def __init__(self, report: Callable[..., object]) -> None:
+        self._report = report
+
+    def __call__(self, kind: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
+        if not isinstance(error, Stopped):
+            self._report(kind, error, traceback)
+            return
+        for name in ("last_exc", "last_type", "last_value", "last_traceback"):  # exit handlers would see a failure
+            vars(sys).pop(name, None)
+        raise SystemExit(error.code)
 
 
 class Reason:
