@@ -56,7 +56,10 @@ def run_script(words):
     return json.loads(pathlib.Path("result.json").read_text())
 
 
-@pytest.mark.parametrize("words", ["", "accumulates", "stream", "two-optimizers alternates", "torchscript batchnorm"])
+SCRIPTED = "torchscript " * hasattr(torch.jit, "script")  # PyTorch 2.16 has removed it
+
+
+@pytest.mark.parametrize("words", ["", "accumulates", "stream", "two-optimizers alternates", SCRIPTED + "batchnorm"])
 def test_a_peer_that_gets_all_rows_has_the_lone_result(install, tmp_path, monkeypatch, words):
     expected = run_script(words)
     install()

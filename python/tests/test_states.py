@@ -58,7 +58,10 @@ def test_a_state_goes_into_the_existing_tensors(make, steps):
     receiver.take(donor.give())
     assert before <= addresses(receiver)
     for peer in donor, receiver:
-        train(peer.model, peer.optimizer)
+        peer.optimizer.zero_grad()
+        # A forward pass rounds by the memory format, which bitsandbytes changes in its first step.
+        sum(p.square().sum() for p in peer.model.parameters()).backward()
+        peer.optimizer.step()
     assert receiver.give() == donor.give()
 
 

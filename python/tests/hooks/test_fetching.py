@@ -104,7 +104,7 @@ def test_without_a_guess_a_worker_sends_only_the_batch(restored):
     reader = Guesser(None, range(4))
     assert fetching.intercept(lambda _: reader)
     unpicklable = [lambda: 1] * 4
-    assert list(DataLoader(unpicklable, 4, num_workers=1, collate_fn=len)) == [4]
+    assert list(DataLoader(unpicklable, 4, num_workers=1, collate_fn=len, multiprocessing_context="fork")) == [4]
     assert (reader.drawn.size, reader.drawn.has_samples) == (4, False)
 
 

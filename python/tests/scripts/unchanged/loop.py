@@ -58,7 +58,8 @@ if "ranks" in WORDS:
 else:
     order = {"shuffle": "stream" not in WORDS}
 size = 1 if "one-row" in WORDS else 16
-workers = {"num_workers": 2, "persistent_workers": True} if "workers" in WORDS else {}
+forks = {"num_workers": 2, "persistent_workers": True, "multiprocessing_context": "fork"}
+workers = forks if "workers" in WORDS else {}
 loader = DataLoader(Stream() if "stream" in WORDS else DATA, size, collate_fn=concatenate, **order, **workers)
 groups = [model[0], model[-1]] if "two-optimizers" in WORDS else [model]
 kind = torch.optim.LBFGS if "lbfgs" in WORDS else torch.optim.SGD
