@@ -1,4 +1,4 @@
-# golangci-lint v2.12.2. Who may import whom, lengths, names and comments are checked by internal/test/tidy,
+# Who may import whom, lengths, names and comments are checked by internal/test/tidy,
 # with the reason of each rule; here is what needs types.
 version: "2"
 

@@ -47,7 +47,7 @@ func (n *Node) handleControl() {
 	}))
 	n.server.Handle("GET "+RowPath, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(n.Row()) // the client is gone
+		json.NewEncoder(w).Encode(n.Row()) //nolint:errcheck,errchkjson // every Number encodes, so the client is gone
 	}))
 }
 

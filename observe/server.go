@@ -118,7 +118,7 @@ func (s *Server) routes(config ServerConfig) {
 	if config.State != nil {
 		s.mux.HandleFunc("GET "+statePath, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(config.State()) // as above
+			json.NewEncoder(w).Encode(config.State()) //nolint:errcheck,errchkjson // as above; every Number encodes
 		})
 	}
 }

@@ -96,6 +96,7 @@ def test_only_other_data_have_another_signature(noise):
 
 def test_only_a_worker_reads_what_workers_read():
     reads = []
-    loader = torch.utils.data.DataLoader(Images(lambda: reads.append(1) or 0), num_workers=1, multiprocessing_context="fork")
+    images = Images(lambda: reads.append(1) or 0)
+    loader = torch.utils.data.DataLoader(images, num_workers=1, multiprocessing_context="fork")
     assert signature.of_loader(loader, [0, 1]) == signature.of(Images(float), [0, 1], loader.collate_fn)
     assert not reads

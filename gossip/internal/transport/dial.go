@@ -136,7 +136,7 @@ func (h *Host) dial(id peer.ID, wake <-chan struct{}) error {
 			}
 		}
 		cancel()
-		<-result // the dial was abandoned
+		_ = <-result // the dial was abandoned
 	}
 }
 
