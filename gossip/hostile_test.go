@@ -310,7 +310,7 @@ func saw[E Event](p *testPeer) bool {
 func TestUnreachablePeersDoNotDelay(t *testing.T) {
 	t.Parallel()
 	other := newPeer(t, "other")
-	tcp := strings.Split(other.mesh.Addrs()[0], "/p2p/")[0]
+	tcp, _, _ := strings.Cut(other.mesh.Addrs()[0], "/p2p/")
 	ghost, nobody := string(testConfig(t, "ghost").Key.Peer()), string(testConfig(t, "nobody").Key.Peer())
 	a := newPeer(t, "a", func(c *Config) {
 		c.Timing.Handshake = time.Second

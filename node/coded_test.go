@@ -80,7 +80,7 @@ func TestCodedPeersNeedTheSameUpdates(t *testing.T) {
 		s.LR, s.LRSchedule.Steps, s.WeightDecay, s.LocalSteps, s.Task.Batch, s.Coding.Partial = 0.3, 9, 0.1, 2, 5, true
 	})
 	var keys []string
-	for _, word := range strings.Fields(changed) {
+	for word := range strings.FieldsSeq(changed) {
 		if key, _, _ := strings.Cut(word, "="); !slices.Contains(usual, word) {
 			keys = append(keys, key)
 		}

@@ -27,8 +27,7 @@ type identity struct {
 func (n *Node) openIdentity() (err error) {
 	path := string(n.config.Identity.KeyFile)
 	if n.key, err = gossip.LoadOrCreateKey(path); err != nil {
-		var file *fs.PathError
-		if errors.As(err, &file) {
+		if _, ok := errors.AsType[*fs.PathError](err); ok {
 			return err
 		}
 		return configError{err} // the file exists but holds no key

@@ -106,8 +106,7 @@ func (n *Node) openServer() (err error) {
 		Hosts: n.config.Observe.Hosts, Gatherer: n.metrics.Registry(), State: n.State,
 		Ready: func() error { return *n.ready.Load() }, Log: n.options.Log, Page: dashboard.Page(),
 	})
-	var taken *net.OpError
-	if errors.As(err, &taken) {
+	if _, ok := errors.AsType[*net.OpError](err); ok {
 		return fmt.Errorf("%w; choose another port, or --http \"\" for none", err)
 	}
 	if err != nil {

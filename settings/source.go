@@ -79,8 +79,7 @@ func read(name string) ([]byte, error) {
 		in = file
 	}
 	text, err := io.ReadAll(io.LimitReader(in, maxEncoded))
-	var failed *fs.PathError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		err = failed.Err // as above
 	}
 	if err != nil {

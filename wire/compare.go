@@ -147,12 +147,12 @@ func compareRecipe(mine, theirs Hello) *Refuse {
 // Differences compares two lists of key=value settings. It names each key whose values differ, with both values.
 func Differences(mine, theirs string) string {
 	there := map[string]string{}
-	for _, word := range strings.Fields(theirs) {
+	for word := range strings.FieldsSeq(theirs) {
 		key, value, _ := strings.Cut(word, "=")
 		there[key] = value
 	}
 	var all []string
-	for _, word := range strings.Fields(mine) {
+	for word := range strings.FieldsSeq(mine) {
 		key, here, _ := strings.Cut(word, "=")
 		if value, ok := there[key]; ok && value != here {
 			all = append(all, fmt.Sprintf("%s %s (here %s)", key, value, here))

@@ -41,8 +41,7 @@ func ExampleReader() {
 	reader := wire.NewReader(&stream, format)
 	for range 3 {
 		packet, n, err := reader.Next()
-		var refused *wire.Error
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*wire.Error](err); ok {
 			fmt.Println("refused:", refused.Reason)
 			continue
 		}

@@ -30,7 +30,7 @@ func TestTheTableIsDrawnInPlace(t *testing.T) {
 		strings.Count(first, "not started") != 2 {
 		t.Errorf("first table %q", first)
 	}
-	for _, row := range strings.Split(first, "\n") {
+	for row := range strings.SplitSeq(first, "\n") {
 		if n := len(strings.TrimPrefix(row, "\r\x1b[K")); n > 80 {
 			t.Errorf("a row of %d columns breaks on a terminal of 80: %q", n, row)
 		}

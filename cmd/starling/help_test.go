@@ -34,7 +34,7 @@ func TestHelpFitsTheTerminal(t *testing.T) {
 		if err := cmd.Help(); err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range strings.Split(out.String(), "\n") {
+		for line := range strings.SplitSeq(out.String(), "\n") {
 			if n := utf8.RuneCountInString(line); n > 80 {
 				t.Errorf("%s --help: %d columns: %s", cmd.CommandPath(), n, line)
 			}
@@ -47,7 +47,7 @@ func TestExamplesAreUnderstood(t *testing.T) {
 	t.Parallel()
 	count := 0
 	everyCommand(func(cmd *cobra.Command) {
-		for _, line := range strings.Split(cmd.Example, "\n") {
+		for line := range strings.SplitSeq(cmd.Example, "\n") {
 			line, _, _ = strings.Cut(line, " >")
 			words := strings.Fields(line)
 			if len(words) == 0 {
@@ -86,7 +86,7 @@ func TestFlagsAreExplained(t *testing.T) {
 func TestWrap(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("abc ", 40)
-	for _, line := range strings.Split(strings.Repeat(" ", 10)+wrap(long, 10), "\n") {
+	for line := range strings.SplitSeq(strings.Repeat(" ", 10)+wrap(long, 10), "\n") {
 		if !strings.HasPrefix(line, strings.Repeat(" ", 10)+"abc") || len(line) > 80 {
 			t.Errorf("%q", line)
 		}

@@ -44,8 +44,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 // report prints an error. Configuration errors name their file and line, so they get no prefix.
 func report(stderr io.Writer, err error) {
-	var problems settings.Problems
-	if errors.As(err, &problems) {
+	if _, ok := errors.AsType[settings.Problems](err); ok {
 		fmt.Fprintln(stderr, err)
 		return
 	}

@@ -42,7 +42,7 @@ type fields struct {
 
 func parseFields(text string) (*fields, error) {
 	f := &fields{values: map[string]string{}}
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		key, value, pair := strings.Cut(word, "=")
 		if !pair {
 			f.words = append(f.words, word)
@@ -308,7 +308,7 @@ func (f *fields) vector(key string) []float32 {
 		return nil
 	}
 	var x []float32
-	for _, text := range strings.Split(value[1:len(value)-1], ",") {
+	for text := range strings.SplitSeq(value[1:len(value)-1], ",") {
 		n, err := strconv.ParseFloat(text, 32)
 		if err != nil {
 			f.fail("%s: %q is not a number", key, text)

@@ -139,8 +139,7 @@ const minDeadAfter = settings.Duration(100 * time.Millisecond)
 // checkName returns an error if name cannot be sent in a handshake.
 func checkName(name string) error {
 	_, err := wire.Format{}.Append(nil, wire.Member{Name: name})
-	var refused *wire.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*wire.Error](err); ok {
 		return errors.New(refused.Detail)
 	}
 	return err

@@ -8,7 +8,8 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-func pointer(x float64) *float64 { return &x }
+//go:fix inline
+func pointer(x float64) *float64 { return new(x) }
 
 // slowdowns are results of two recipes, two slow-downs and three seeds.
 func slowdowns() []Result {
@@ -57,25 +58,25 @@ func TestJudge(t *testing.T) {
 			"time_to_target_s of quorum step=10x is 16, expected at most 12",
 		},
 		"relative to never": {
-			Expectation{Metric: "time_to_target_s", Recipe: "quorum", Of: "dpsgd", When: "slow = 10x", LessThan: pointer(0.6)},
+			Expectation{Metric: "time_to_target_s", Recipe: "quorum", Of: "dpsgd", When: "slow = 10x", LessThan: new(0.6)},
 			true, "time_to_target_s of quorum step=10x is 0 times that of dpsgd, expected less than 0.6",
 		},
 		"relative": {
-			Expectation{Metric: "time_to_target_s", Recipe: "quorum", Of: "dpsgd", When: "slow = 1x", LessThan: pointer(0.6)},
+			Expectation{Metric: "time_to_target_s", Recipe: "quorum", Of: "dpsgd", When: "slow = 1x", LessThan: new(0.6)},
 			false, "time_to_target_s of quorum step=1x is 0.9091 times that of dpsgd, expected less than 0.6",
 		},
 		"never is not at most": {
-			Expectation{Metric: "time_to_target_s", Recipe: "dpsgd", When: "slow = 10x", AtMost: pointer(1e9)},
+			Expectation{Metric: "time_to_target_s", Recipe: "dpsgd", When: "slow = 10x", AtMost: new(1e9)},
 			false,
 			"time_to_target_s of dpsgd step=10x is not reached, expected at most 1e+09",
 		},
 		"recall": {
-			Expectation{Metric: "recall/7", Recipe: "quorum", AtLeast: pointer(0.95)},
+			Expectation{Metric: "recall/7", Recipe: "quorum", AtLeast: new(0.95)},
 			true,
 			"recall/7 of quorum step=10x is 0.96, expected at least 0.95",
 		},
 		"within": {
-			Expectation{Metric: "eval/recall/7", Recipe: "dpsgd", AtLeast: pointer(0.9), LessThan: pointer(0.95)},
+			Expectation{Metric: "eval/recall/7", Recipe: "dpsgd", AtLeast: new(0.9), LessThan: new(0.95)},
 			false,
 			"eval/recall/7 of dpsgd step=1x is 0.99, expected at least 0.9 and less than 0.95",
 		},
@@ -121,7 +122,7 @@ func TestJudgeAgainstSeveralBaselines(t *testing.T) {
 		{Expectation{Recipe: "dbw", Of: "slow, fast, never", AtMost: pointer(1)}, false, "is 2 times that of fast,"},
 		{Expectation{Of: "slow,fast,never", AtMost: pointer(2)}, true, "of dbw is 2 times that of fast,"},
 		{Expectation{Recipe: "dbw", Of: "fast, slow", AtLeast: pointer(1)}, false, "is 0.5 times that of slow,"},
-		{Expectation{Recipe: "dbw", Of: "slow, fast", AtLeast: pointer(0.5), LessThan: pointer(2)}, false, "of fast,"},
+		{Expectation{Recipe: "dbw", Of: "slow, fast", AtLeast: new(0.5), LessThan: pointer(2)}, false, "of fast,"},
 		{Expectation{Recipe: "dbw", Of: "skipped, slow", AtMost: pointer(1)}, true, "is 0.5 times that of slow,"},
 		{Expectation{Recipe: "dbw", Of: "skipped, absent", AtMost: pointer(1)}, false, "is unknown"},
 		{Expectation{Recipe: "never", Of: "slow, fast", AtMost: pointer(1)}, false, "is not reached"},
@@ -159,7 +160,7 @@ func TestEveryMetricHasAValue(t *testing.T) {
 	usage := &Usage{}
 	classes, numbers := &Result{Recall: map[string]float64{"7": 1}, Usage: usage}, &Result{RMSE: 3, Usage: usage}
 	for _, r := range []*Result{classes, numbers} {
-		r.Iterations, r.InfluenceShare = 1, pointer(0.5)
+		r.Iterations, r.InfluenceShare = 1, new(0.5)
 	}
 	for _, name := range Metrics() {
 		_, classified := classes.Metric(name)

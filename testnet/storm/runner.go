@@ -82,7 +82,7 @@ func formatTime(at consensus.Time) string { return time.Duration(at).Round(time.
 // panicSites returns the innermost stack frames in package consensus.
 func panicSites() string {
 	var places []string
-	for _, line := range strings.Split(string(debug.Stack()), "\n") {
+	for line := range strings.SplitSeq(string(debug.Stack()), "\n") {
 		_, place, ours := strings.Cut(line, "/consensus/")
 		if place, _, _ = strings.Cut(place, " "); ours && strings.Contains(place, ".go:") && len(places) < 4 {
 			places = append(places, place)

@@ -181,13 +181,11 @@ func (l *Listener) run() {
 			time.Sleep(100 * time.Millisecond) // probably out of file descriptors; retry later
 			continue
 		}
-		l.clients.Add(1)
-		go func() {
-			defer l.clients.Done()
+		l.clients.Go(func() {
 			if err := l.receive(conn); err != nil && !errors.Is(err, errClosed) {
 				l.config.Say("trainer    refused: %v", err) // the script then fails with this cause, or attaches in another way
 			}
-		}()
+		})
 	}
 }
 
@@ -210,9 +208,8 @@ func (l *Listener) receive(conn net.Conn) error {
 	m, err := Read(link.in, 0)
 	_ = conn.SetReadDeadline(time.Time{})
 	if err != nil {
-		var refusal *Error
 		err = link.end(err)
-		if errors.As(err, &refusal) {
+		if _, ok := errors.AsType[*Error](err); ok {
 			return err
 		}
 		return nil // a probe, as from checkIdle

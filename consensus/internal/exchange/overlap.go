@@ -1,5 +1,7 @@
 package exchange
 
+import "slices"
+
 import "github.com/starling-ml/starling/consensus/protocol"
 
 // If the driver can read the parameters of a large model during a block, the peer encodes and compares them then. Its
@@ -12,12 +14,7 @@ func (m *Machine) overlaps() bool {
 	if !m.readable || !m.large || m.phase != protocol.PhaseTraining {
 		return false
 	}
-	for _, n := range m.neighbours {
-		if m.slowerThan(n) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(m.neighbours, m.slowerThan)
 }
 
 // planOverlap emits the tasks that can run during the block in flight.
