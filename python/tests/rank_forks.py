@@ -43,6 +43,7 @@ def _main(folder, rank, ranks, function, backend):
     os.environ["GLOO_SOCKET_IFNAME"] = "lo0" if sys.platform == "darwin" else "lo"
     os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE=str(ranks), LOCAL_WORLD_SIZE=str(ranks))
     os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="0")
+    os.environ["TORCH_DIST_INIT_BARRIER"] = "1"  # or else a rank can end while another is still connecting to it
     distributed.init_process_group(backend, init_method=(folder / "store").as_uri(), rank=rank, world_size=ranks)
     (folder / str(rank)).write_bytes(pickle.dumps(function(rank)))
     atexit._run_exitfuncs()
