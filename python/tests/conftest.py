@@ -1,6 +1,7 @@
 """Tests this folder's package, and leaves out libraries that are not there; make pytorch-newest installs them all."""
 
 import gc
+import multiprocessing
 import os
 import pathlib
 import random
@@ -16,6 +17,7 @@ sys.path.insert(0, ROOT)
 os.environ["PYTHONPATH"] = ROOT  # of the processes that tests start
 os.environ["HF_HUB_OFFLINE"] = "1"  # no downloads and no telemetry
 os.environ.pop("PYTHONUNBUFFERED", None)  # print would write a newline separately, and an agent's line could come first
+multiprocessing.set_forkserver_preload(["torch"])  # from Python 3.14, each worker of a loader would import it again
 
 # A shell's & and nohup make a process ignore these signals. Scripts would inherit that, and tests send them.
 if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
