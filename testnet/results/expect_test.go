@@ -8,9 +8,6 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-//go:fix inline
-func pointer(x float64) *float64 { return new(x) }
-
 // slowdowns are results of two recipes, two slow-downs and three seeds.
 func slowdowns() []Result {
 	var results []Result
@@ -19,10 +16,10 @@ func slowdowns() []Result {
 		times        []*float64
 		recall       float64
 	}{
-		{"dpsgd", "1x", []*float64{pointer(10), pointer(12), pointer(11)}, 0.99},
-		{"quorum", "1x", []*float64{pointer(9), pointer(30), pointer(10)}, 0.97},
-		{"dpsgd", "10x", []*float64{pointer(90), nil, nil}, 0.95},
-		{"quorum", "10x", []*float64{pointer(15), pointer(16), nil}, 0.96},
+		{"dpsgd", "1x", []*float64{new(10.0), new(12.0), new(11.0)}, 0.99},
+		{"quorum", "1x", []*float64{new(9.0), new(30.0), new(10.0)}, 0.97},
+		{"dpsgd", "10x", []*float64{new(90.0), nil, nil}, 0.95},
+		{"quorum", "10x", []*float64{new(15.0), new(16.0), nil}, 0.96},
 	} {
 		for i, t := range c.times {
 			results = append(results, Result{
@@ -43,17 +40,17 @@ func TestJudge(t *testing.T) {
 		text string
 	}{
 		"median over seeds": {
-			Expectation{Metric: "time_to_target_s", Recipe: "quorum", When: "slow = 1x", AtMost: pointer(10)},
+			Expectation{Metric: "time_to_target_s", Recipe: "quorum", When: "slow = 1x", AtMost: new(10.0)},
 			true,
 			"time_to_target_s of quorum step=1x is 10, expected at most 10",
 		},
 		"for every recipe": {
-			Expectation{Metric: "time_to_target_s", When: "slow = 1x", AtMost: pointer(10)},
+			Expectation{Metric: "time_to_target_s", When: "slow = 1x", AtMost: new(10.0)},
 			false,
 			"time_to_target_s of dpsgd step=1x is 11, expected at most 10",
 		},
 		"for every slow-down": {
-			Expectation{Metric: "time_to_target_s", Recipe: "quorum", AtMost: pointer(12)},
+			Expectation{Metric: "time_to_target_s", Recipe: "quorum", AtMost: new(12.0)},
 			false,
 			"time_to_target_s of quorum step=10x is 16, expected at most 12",
 		},
@@ -81,17 +78,17 @@ func TestJudge(t *testing.T) {
 			"eval/recall/7 of dpsgd step=1x is 0.99, expected at least 0.9 and less than 0.95",
 		},
 		"unknown class": {
-			Expectation{Metric: "recall/x", Recipe: "dpsgd", AtLeast: pointer(0)},
+			Expectation{Metric: "recall/x", Recipe: "dpsgd", AtLeast: new(0.0)},
 			false,
 			"recall/x of dpsgd step=1x is unknown, expected at least 0",
 		},
 		"no such run": {
-			Expectation{Metric: "loss", Recipe: "pulse", When: "slow = 1x", AtMost: pointer(1)},
+			Expectation{Metric: "loss", Recipe: "pulse", When: "slow = 1x", AtMost: new(1.0)},
 			false,
 			"loss of pulse at most 1 when slow = 1x: no run matches",
 		},
 		"no such value": {
-			Expectation{Metric: "loss", Recipe: "quorum", When: "slow = 5x", AtMost: pointer(1)},
+			Expectation{Metric: "loss", Recipe: "quorum", When: "slow = 5x", AtMost: new(1.0)},
 			false,
 			"loss of quorum at most 1 when slow = 5x: no run matches",
 		},
@@ -109,9 +106,9 @@ func TestJudge(t *testing.T) {
 func TestJudgeAgainstSeveralBaselines(t *testing.T) {
 	t.Parallel()
 	results := []Result{
-		{Recipe: "dbw", TimeToTarget: pointer(4)},
-		{Recipe: "slow", TimeToTarget: pointer(8)},
-		{Recipe: "fast", TimeToTarget: pointer(2)},
+		{Recipe: "dbw", TimeToTarget: new(4.0)},
+		{Recipe: "slow", TimeToTarget: new(8.0)},
+		{Recipe: "fast", TimeToTarget: new(2.0)},
 		{Recipe: "never"},
 	}
 	for _, c := range []struct {
@@ -119,13 +116,13 @@ func TestJudgeAgainstSeveralBaselines(t *testing.T) {
 		ok   bool
 		text string
 	}{
-		{Expectation{Recipe: "dbw", Of: "slow, fast, never", AtMost: pointer(1)}, false, "is 2 times that of fast,"},
-		{Expectation{Of: "slow,fast,never", AtMost: pointer(2)}, true, "of dbw is 2 times that of fast,"},
-		{Expectation{Recipe: "dbw", Of: "fast, slow", AtLeast: pointer(1)}, false, "is 0.5 times that of slow,"},
-		{Expectation{Recipe: "dbw", Of: "slow, fast", AtLeast: new(0.5), LessThan: pointer(2)}, false, "of fast,"},
-		{Expectation{Recipe: "dbw", Of: "skipped, slow", AtMost: pointer(1)}, true, "is 0.5 times that of slow,"},
-		{Expectation{Recipe: "dbw", Of: "skipped, absent", AtMost: pointer(1)}, false, "is unknown"},
-		{Expectation{Recipe: "never", Of: "slow, fast", AtMost: pointer(1)}, false, "is not reached"},
+		{Expectation{Recipe: "dbw", Of: "slow, fast, never", AtMost: new(1.0)}, false, "is 2 times that of fast,"},
+		{Expectation{Of: "slow,fast,never", AtMost: new(2.0)}, true, "of dbw is 2 times that of fast,"},
+		{Expectation{Recipe: "dbw", Of: "fast, slow", AtLeast: new(1.0)}, false, "is 0.5 times that of slow,"},
+		{Expectation{Recipe: "dbw", Of: "slow, fast", AtLeast: new(0.5), LessThan: new(2.0)}, false, "of fast,"},
+		{Expectation{Recipe: "dbw", Of: "skipped, slow", AtMost: new(1.0)}, true, "is 0.5 times that of slow,"},
+		{Expectation{Recipe: "dbw", Of: "skipped, absent", AtMost: new(1.0)}, false, "is unknown"},
+		{Expectation{Recipe: "never", Of: "slow, fast", AtMost: new(1.0)}, false, "is not reached"},
 	} {
 		c.e.Metric = "time_to_target_s"
 		if v := Judge(c.e, results); v.OK != c.ok || !strings.Contains(v.Text, c.text) || v.Of != c.e.Of {
@@ -136,11 +133,11 @@ func TestJudgeAgainstSeveralBaselines(t *testing.T) {
 
 func TestVerdictNamesTheRuns(t *testing.T) {
 	t.Parallel()
-	v := Judge(Expectation{Metric: "time_to_target_s", Recipe: "quorum", AtMost: pointer(12)}, slowdowns())
+	v := Judge(Expectation{Metric: "time_to_target_s", Recipe: "quorum", AtMost: new(12.0)}, slowdowns())
 	if len(v.Runs) != 3 || v.Runs[0] != 9 || *v.Value != 16 {
 		t.Errorf("runs %v, value %v", v.Runs, v.Value)
 	}
-	never := Expectation{Metric: "time_to_target_s", Recipe: "dpsgd", When: "slow = 10x", AtMost: pointer(1)}
+	never := Expectation{Metric: "time_to_target_s", Recipe: "dpsgd", When: "slow = 10x", AtMost: new(1.0)}
 	v = Judge(never, slowdowns())
 	if v.Value != nil {
 		t.Errorf("an infinite value is written as %g", *v.Value)
@@ -184,7 +181,7 @@ func TestDivergedRunsFailExpectations(t *testing.T) {
 		{{Recipe: "dpsgd", Loss: 0.1}, {Recipe: "dpsgd", Loss: nan}, {Recipe: "dpsgd", Loss: 0.1}},
 	} {
 		for _, metric := range []string{"loss", "rmse", "accuracy", "consensus_distance"} {
-			e := Expectation{Metric: metric, AtMost: pointer(1)}
+			e := Expectation{Metric: metric, AtMost: new(1.0)}
 			if v := Judge(e, results); v.OK || !strings.Contains(v.Text, "is unknown") {
 				t.Errorf("%d runs: %s", len(results), v.Text)
 			}

@@ -136,7 +136,7 @@ func (h *Host) dial(id peer.ID, wake <-chan struct{}) error {
 			}
 		}
 		cancel()
-		_ = <-result // the dial was abandoned
+		<-result //nolint:errcheck // the dial was abandoned
 	}
 }
 

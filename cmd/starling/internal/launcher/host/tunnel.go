@@ -72,6 +72,6 @@ func Splice(a, b HalfCloser) {
 	go pass(a, b)
 	go pass(b, a)
 	if <-done == nil {
-		_ = <-done // both connections end either way
+		<-done //nolint:errcheck // both connections end either way
 	}
 }
