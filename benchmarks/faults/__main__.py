@@ -8,7 +8,7 @@ steps' worth of micro-batches is trained than at the speed before the fault. The
 different points of a step. They spare the servers of torchft and torchrun, without which those cannot go on.
 
 Runs that have a file in --results are not repeated; use a new folder for a new build. Needs Linux, Go, iproute2 and
-torchft 0.2. Leave the machine idle.
+torchft 0.2, which has builds up to Python 3.13. Leave the machine idle.
 """
 
 from __future__ import annotations

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import importlib
+import os
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -38,6 +39,7 @@ def torchrun(script: list[str], folder: Path, _: argparse.Namespace, stack: Exit
 
 def torchft(script: list[str], folder: Path, options: argparse.Namespace, stack: ExitStack) -> None:
     """Start the lighthouse in this process, and a replica group for each machine."""
+    os.environ.setdefault("RUST_LOG", "warn")  # the lighthouse would print each quorum between the rows of the table
     patience = int(1000 * options.patience)
     lighthouse = importlib.import_module("torchft.coordination").LighthouseServer(
         f"{agents.LOOPBACK}:0", MACHINES - 1, join_timeout_ms=patience, heartbeat_timeout_ms=patience // 2
