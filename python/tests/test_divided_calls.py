@@ -5,6 +5,7 @@ import pathlib
 import random
 import runpy
 import sys
+from unittest import mock
 
 import pytest
 import starling
@@ -13,6 +14,8 @@ from clocked import always, clocked
 from starling._auto import command, plain
 from starling._calls import graphs, outputs
 from starling._calls.joints import Part
+from starling._summing import gradients
+from starling._summing.upload import Upload
 from starling._unedited import auto
 from torch.nn import functional
 
@@ -122,6 +125,19 @@ def test_dropout_differs_between_pieces_and_leaves_the_scripts_random_numbers_al
 def test_unused_logits_do_not_travel(divide):
     _, run = divide("language")
     assert max(len(data) for _, data in run.exchanges) < 1000
+
+
+@pytest.mark.parametrize("name", ["classes", "language", "accumulation", "chain", "checkpoints"])
+def test_gradients_leave_early_only_if_they_are_final(divide, monkeypatch, name):
+    monkeypatch.setattr(gradients, "HOST_BUCKET", 128)
+    with (
+        mock.patch.object(Upload, "_send_early", autospec=True, side_effect=Upload._send_early) as early,
+        mock.patch.object(Upload, "withdraw", autospec=True, side_effect=Upload.withdraw) as withdrawn,
+    ):
+        result, _ = divide(name)
+    assert_same(result, run_script(name))
+    assert not withdrawn.called
+    assert early.called == (name != "chain")  # its last call lacks the parameters that leave first
 
 
 def test_a_step_without_a_sum_has_the_whole_gradient(divide, monkeypatch):

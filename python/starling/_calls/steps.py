@@ -5,7 +5,7 @@ from __future__ import annotations
 import zlib
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import Any
 
 from .._clock.overhead import overhead
@@ -67,7 +67,8 @@ class Steps:
         self._names: Counter[str] = Counter()  # of its calls so far
         self._gradients: Gradients | None = None  # from its first backward pass on
         self._propagated: list[tuple[Call, Sequence[Any]]] = []  # its divided calls, each with its gradient
-        self._inputs: list[list[float]] = []  # the fingerprints of those, and of the calls that it has timed
+        self._usual_calls = 0  # the number of those in the previous step
+        self._inputs: list[list[float]] = []  # the fingerprints of the divided calls, and of the timed ones
 
     @property
     def awaits_sum(self) -> bool:
@@ -172,10 +173,10 @@ class Steps:
         pieces = call.division.pieces_of(step.answer.task)
         # A peer without a piece gets a task now and then, to show its speed.
         timed = [] if any(share.is_own for share in call.division.shares) else pieces[:1]
-        with self._gradients.of_rows():
-            known = {rows: call.backward(rows, upstream, rows in timed) for rows in pieces}
-            step.pause_upload()
-        return known
+        # A gradient that changes after it has left is sent again. That of a timed call is added only at the end.
+        seems_last = len(self._propagated) == self._usual_calls and len(pieces) == 1 and not self.is_trying
+        with self._gradients.of_rows(), step.sending_early() if seems_last else nullcontext():
+            return {rows: call.backward(rows, upstream, rows in timed) for rows in pieces}
 
     @contextmanager
     def discarding(self) -> Iterator[None]:
@@ -223,6 +224,7 @@ class Steps:
                 step.finish()
         self.step = None
         self.sums += 1
+        self._usual_calls = len(self._propagated)
         self._propagated = []
 
     def _submit(self, step: SharedStep, kept: Gradients) -> None:

@@ -194,7 +194,10 @@ class SharedStep(Step):
     def begin_work(self, *pieces: Piece) -> None:
         with overhead:
             self.seed(pieces[0])
+            is_last = self._left == len(pieces)
             self.accept(*pieces)
+            if is_last:
+                self._upload.overlap()
             self._frozen = self._replica.sample_frozen(self.batch.number)
             if self._averaged:
                 self._averaged.begin()
@@ -205,12 +208,17 @@ class SharedStep(Step):
         if self._left:  # or else the loop only needs something to do, and the result is discarded
             self._left -= len(pieces)
             self._parts += sum(len(piece.parts) for piece in pieces)
-            if not self._left:
-                self._upload.overlap()
 
-    def pause_upload(self) -> None:
-        """Wait until the gradients that leave early have been read."""
-        self._upload.pause()
+    @contextmanager
+    def sending_early(self) -> Iterator[None]:
+        """Send gradients as the backward pass in this context completes them, for a loop without begin_work."""
+        if self._parts:
+            self._upload.overlap()
+        try:
+            yield
+        finally:
+            self._upload.pause()
+            self._upload.release()
 
     def resume_work(self) -> None:
         self._noise.begin()
