@@ -116,6 +116,7 @@ def main() -> None:
         parser.error(f"--repetitions {options.repetitions}: give at least 1")
     if options.steps is not None and options.steps <= WARM_UP:
         parser.error(f"--steps {options.steps}: the first {WARM_UP} are not timed, so give more")
+    agents.ENVIRONMENT.update(agents.KEEP_HEAP)
     print(HEADER, flush=True)
     for number in options.rows:
         row = ROWS[number]._replace(steps=options.steps or ROWS[number].steps)
