@@ -11,7 +11,7 @@ const module = "github.com/starling-ml/starling"
 
 // Version is the version of the program, however it was built. A test keeps it equal to that of the Python package.
 // It is a variable so that the linker can set it.
-var Version = "0.5.0"
+var Version = "0.6.0"
 
 // Requirement is the argument with which pip installs the program and the Python package together.
 const Requirement = `"starling-mesh @ git+https://` + module + `"`

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 log = logging.getLogger("starling")
 
-VERSION = "0.5.0"  # a test keeps it equal to that in internal/build
+VERSION = "0.6.0"  # a test keeps it equal to that in internal/build
 REQUIREMENT = '"starling-mesh @ git+https://github.com/starling-ml/starling"'
 _DISTRIBUTIONS = "starling-mesh", "starling-ml", "starling"  # the last is another project's
 
