@@ -15,7 +15,7 @@ after the first ten steps. The true speed-up compares the wall times of all step
 join between those, and wait for each other. Both are those of the process that ends first. An agent's memory is sampled
 until it exits, and a gradient has four bytes for each weight.
 
-Needs Linux, Go and PyTorch 2.1. Row 5 needs about 20 GB of memory. Leave the machine idle.
+Needs Linux, Go and PyTorch 2.1. Leave the machine idle.
 """
 
 from __future__ import annotations

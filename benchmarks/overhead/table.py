@@ -29,7 +29,6 @@ ROWS = {
     2: Row(1_000_000, 100, 0.05, 150),
     3: Row(11_000_000, 62, 0.1, 80),
     4: Row(38_000_000, 448, 0, 50),
-    5: Row(380_000_000, 300, 0, 20),
 }
 # The arms under starling run, with their settings.
 SETTINGS = {"shared": ["train.batches=shared"], "exact": ["train.batches=shared", "train.min_bits=32"], "new": []}
