@@ -34,7 +34,7 @@ type partial struct {
 // maxBackoffs bounds how often a wait doubles.
 const maxBackoffs = 10
 
-// hungAfter is the time without a step after which a peer no longer waits for the state of another.
+// hungAfter is the time without a step after which a peer no longer waits for the state or the vote of another.
 const hungAfter = 600 * protocol.Second
 
 // MaxState returns the most bytes in the state of a trainer whose gradient has some values. It allows for parameters,

@@ -76,6 +76,7 @@ type testPeer struct {
 	actions map[Action]int
 	wake    protocol.Time
 
+	loading    protocol.Duration // before its first step
 	evaluation protocol.Duration // after its next step
 	everyStep  protocol.Duration // likewise, after each
 	hasFailed  bool              // its trainer, while it gives its state
@@ -116,9 +117,18 @@ func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 		for _, q := range n.peers[:i] {
 			n.link(p, q)
 		}
-		n.after(0, func() { n.begin(p, 1) })
+		n.after(0, func() { n.load(p) })
 	}
 	return n
+}
+
+// load starts a peer's trainer.
+func (n *network) load(p *testPeer) {
+	if p.loading == 0 {
+		n.begin(p, 1)
+	} else {
+		n.after(p.loading, func() { n.begin(p, 1) })
+	}
 }
 
 func shapeOf(coded int) gradient.Shape { return gradient.Shape{Size: coded + testParts, Coded: coded} }
