@@ -127,6 +127,16 @@ type usage struct {
 // leaves them out of the host's disk.
 const maxCheckpoints = 9
 
+// checkpoints lists the server's checkpoints, including those that are put aside or being written. Each is a folder.
+// The files beside them are the lock, the dashboard's record and the reserved space.
+func (s *Server) checkpoints() []string {
+	entries, _ := filepath.Glob(filepath.Join(s.Home, ".starling/*/*/*/checkpoints/*"))
+	return slices.DeleteFunc(entries, func(name string) bool {
+		info, err := os.Stat(name)
+		return err != nil || !info.IsDir()
+	})
+}
+
 // sample takes readings, at most every 5 s. That of a role is from its largest process on any host.
 func (s *soak) sample() {
 	if time.Since(s.usage.last) < 5*time.Second {
@@ -141,8 +151,7 @@ func (s *soak) sample() {
 			continue
 		}
 		root := fmt.Sprintf("/proc/%d/root", h.init.Process.Pid)
-		checkpoints, _ := filepath.Glob(filepath.Join(h.Home, ".starling/*/*/*/checkpoints/*"))
-		checkpoints = slices.DeleteFunc(checkpoints, func(name string) bool { return filepath.Base(name) == ".lock" })
+		checkpoints := h.checkpoints()
 		if len(checkpoints) > maxCheckpoints {
 			s.t.Fatalf("%s has the checkpoints %q, want at most %d", h.Name, checkpoints, maxCheckpoints)
 		}
