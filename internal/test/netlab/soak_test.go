@@ -38,7 +38,7 @@ const (
 // The mean time of a step on the hosts, including the faults.
 const (
 	trainerStep = 1250 * time.Millisecond
-	loopStep    = 1550 * time.Millisecond
+	loopStep    = 2100 * time.Millisecond
 )
 
 // A soak is a run of a script in testdata with faults.
