@@ -8,7 +8,7 @@ model. Each system has the schedule with which it about reaches the held-out los
 
 To tune a system, try other fields of plan.Settings with seed 0:
 
-  python3 -m benchmarks.averaging --seeds 0 --links 20 --rows hivemind --change rate=4e-4 --change rounds=4,rate=8e-4
+  python3 -m benchmarks.averaging --seeds 0 --links 20 --rows hivemind --change rate=8e-4 --change rounds=4,steps=310
 
 Runs that have a file in --results are not repeated; use a new folder for a new build. Needs Linux, Go, iproute2,
 transformers and hivemind 1.1. Leave the machine idle.
@@ -51,6 +51,8 @@ def run(settings: Settings, seed: int, mbit: float, options: argparse.Namespace)
 
 
 def measure(settings: Settings, seed: int, mbit: float, options: argparse.Namespace) -> Result:
+    if settings.machines == 1:  # it uses no link, so its runs serve all rows
+        mbit = 0
     path = files.named(options.results, *settings, seed, mbit, options.pace, *options.set)
     machines = files.stored(path, partial(run, settings, seed, mbit, options))
     losses = [machine["loss"] for machine in machines]

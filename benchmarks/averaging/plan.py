@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 STEPS = 200  # of the script
-RATE = 6e-4  # its peak learning rate, which is the best for one machine
+RATE = 6e-4  # its peak learning rate, which no other beats clearly on one machine
 SPEEDS = (1, 1, 1, 0.25)
 LINKS = (20, 100)  # Mbit/s, of each machine in each direction
 
@@ -37,7 +37,13 @@ ALONE = Settings("alone", machines=1)
 ROWS = {
     "alone": dict.fromkeys(LINKS, ALONE),
     "starling": dict.fromkeys(LINKS, Settings("starling")),
-    "ddp": dict.fromkeys(LINKS, Settings("ddp", 70, 6e-4, rank=8)),
-    "ddp-without-straggler": dict.fromkeys(LINKS, Settings("ddp", 80, 6e-4, machines=3, rank=8)),
-    "hivemind": dict.fromkeys(LINKS, Settings("hivemind", 400, 6e-4, rounds=2)),
+    "ddp": {20: Settings("ddp", 74, 8e-4, rank=24), 100: Settings("ddp", 67, 9e-4, rank=96)},
+    "ddp-without-straggler": {
+        20: Settings("ddp", 108, 8e-4, machines=3, rank=6),
+        100: Settings("ddp", 93, 9e-4, machines=3, rank=16),
+    },
+    "hivemind": {
+        20: Settings("hivemind", 350, 1e-3, machines=3, rounds=2),
+        100: Settings("hivemind", 330, 1e-3, machines=3, rounds=3),
+    },
 }

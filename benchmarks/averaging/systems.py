@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import multiprocessing
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -86,6 +87,14 @@ def join_ddp(model: Any, job: Job) -> Member:
     return alone(model, job)._replace(model=wrapped)
 
 
+def import_hivemind() -> Any:
+    """Import hivemind 1.1, which expects two things that Python 3.14 and PyTorch 2.16 have changed."""
+    os.environ["HIVEMIND_MEMORY_SHARING_STRATEGY"] = "file_descriptor"  # by default, a kill leaves files in /dev/shm
+    multiprocessing.set_start_method("fork", force=True)
+    vars(torch.jit).setdefault("script", lambda function: function)
+    return importlib.import_module("hivemind")
+
+
 def join_swarm(hivemind: Any, job: Job) -> Any:
     """Join a private swarm through the first machine, and return its DHT."""
     hivemind.p2p.P2P._UNIX_SOCKET_PREFIX = f"/unix{job.meeting}/"
@@ -109,8 +118,7 @@ def join_swarm(hivemind: Any, job: Job) -> Any:
 
 def join_hivemind(model: Any, job: Job) -> Member:
     """A round ends when the machines together have trained its batches. They then average models, or gradients."""
-    os.environ["HIVEMIND_MEMORY_SHARING_STRATEGY"] = "file_descriptor"  # by default, a kill leaves files in /dev/shm
-    hivemind = importlib.import_module("hivemind")
+    hivemind = import_hivemind()
     settings, speeds = job.settings, SPEEDS[: job.settings.machines]
     batches = settings.steps // settings.rounds
     method = {
