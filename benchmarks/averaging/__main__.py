@@ -63,7 +63,7 @@ def measure(settings: Settings, seed: int, mbit: float, options: argparse.Namesp
 
 
 def print_row(name: str, settings: Settings, mbit: float, options: argparse.Namespace) -> None:
-    lone = [measure(ALONE, seed, 0, options) for seed in options.seeds]
+    lone = [measure(ALONE, seed, mbit, options) for seed in options.seeds]
     runs = [measure(settings, seed, mbit, options) for seed in options.seeds]
     times = [each.seconds for each in runs]
     cells = [
