@@ -256,7 +256,7 @@ func (l *loop) onTick() {
 		l.report.AdviseOnGain(job)
 	}
 	if l.external != nil {
-		if l.hub.AwaitsState() {
+		if l.hub.AwaitsPeers() {
 			l.external.ExcuseStep()
 		}
 		text := l.external.CheckStall(l.config.Worker.Timeout.Std())

@@ -44,7 +44,7 @@ func (n *Node) openSums() {
 	n.hub = sums.New(config, dial, n.options.Log)
 	n.hub.Memory = string(n.config.Worker.Memory)
 	n.hub.Notify = func(e summing.Notice) {
-		kind := notice.News
+		kind := notice.Own // the donor or the leader, which need not be the peer that a launcher shows
 		if e.IsWarning {
 			kind = notice.Warning
 		}

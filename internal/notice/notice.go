@@ -29,8 +29,8 @@ const (
 	News     Kind = "news"     // all peers report it alike
 	Takeover Kind = "takeover" // this peer has become the speaker
 	Summary  Kind = "summary"  // a line about the whole run, at its end
-	Own      Kind = "own"      // a line about this peer, which names it
-	OwnEnd   Kind = "own_end"  // the same at its end, for the summary of the run
+	Own      Kind = "own"      // a line that only this peer reports; one about the peer itself names it
+	OwnEnd   Kind = "own_end"  // a line about this peer at its end, for the summary of the run
 )
 
 // A Notice is one event of an agent.

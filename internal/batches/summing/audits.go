@@ -199,9 +199,7 @@ func (b ballot) isOutvoted(l *link) bool {
 }
 
 // isDecided reports whether the missing votes cannot change the winner.
-func (b ballot) isDecided() bool {
-	return 2*b.Votes > len(b.voters) || 2*b.Votes == len(b.voters) && b.Winner == 0
-}
+func (b ballot) isDecided() bool { return isMajority(b.Votes, len(b.voters), b.Winner == 0) }
 
 // trusted returns the members whose gradients no audit or comparison has cast doubt on.
 func (m *Machine) trusted(members []*link) []*link {

@@ -2,7 +2,6 @@ package summing
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -241,51 +240,5 @@ func TestAPeerThatIsExcludedBeforeItHasTimedATaskSeemsNoFasterThanTheOthers(t *t
 	n.requireExcluded("p1")
 	if got != want || want == 0 {
 		t.Errorf("its whole step takes %v, want %v", got, want)
-	}
-}
-
-func TestAWrongPeerThatBeginsLongBeforeTheOthersNeverCounts(t *testing.T) {
-	for _, method := range []Auditing{RepeatsPiece, TrainsWhole} {
-		for peers := 2; peers <= 5; peers++ {
-			n := auditedNetwork(t, uint64(peers), peers, method)
-			n.peers[1].model = 1
-			for _, p := range slices.Concat(n.peers[:1], n.peers[2:]) {
-				p.loading = 5 * patience
-			}
-			n.run()
-			n.requireExcluded("p1")
-			if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
-				t.Errorf("%s with %d peers: it has contributed to %+v", method, peers, spoiled)
-			}
-		}
-	}
-}
-
-func TestTheFirstSumWaitsOnlyForTrainersThatItsVoteNeeds(t *testing.T) {
-	const loading = 2 * hungAfter
-	for name, c := range map[string]struct {
-		peers int
-		late  []int
-		wait  protocol.Duration
-	}{
-		"the second of two":               {2, []int{1}, patience},
-		"the speaker of three":            {3, []int{0}, patience},
-		"the last two of four":            {4, []int{2, 3}, patience},
-		"the speaker of two, which hangs": {2, []int{0}, hungAfter},
-	} {
-		n := auditedNetwork(t, 1, c.peers, RepeatsPiece)
-		for _, i := range c.late {
-			n.peers[i].loading = loading
-		}
-		n.run()
-		first := protocol.Never
-		for _, p := range n.peers {
-			if len(p.stepped) > 0 {
-				first = min(first, p.stepped[0])
-			}
-		}
-		if took := first.Sub(0); took < c.wait || took > c.wait+2*testParts*partTime {
-			t.Errorf("without %s, the first step ends after %v, want one step after %v", name, took, c.wait)
-		}
 	}
 }

@@ -95,7 +95,7 @@ func TestAPeerTrainsInTheStepAfterALargeState(t *testing.T) {
 	for peers := 2; peers <= 4; peers++ {
 		n, receiver := copyingNetwork(t, peers)
 		n.halfWay(receiver, func(*testPeer) {
-			if slices.ContainsFunc(n.peers, func(p *testPeer) bool { return !p.AwaitsState() }) {
+			if slices.ContainsFunc(n.peers, func(p *testPeer) bool { return !p.AwaitsPeers() }) {
 				t.Errorf("among %d peers, one does not wait", peers)
 			}
 		})

@@ -144,7 +144,7 @@ type Send struct {
 // Disconnect closes a link, which the machine has already forgotten.
 type Disconnect struct{ Peer protocol.Peer }
 
-// Notice tells the user about the transfer of a state.
+// Notice tells the user about the transfer of a state, or why a step waits.
 type Notice struct {
 	Text      string
 	IsWarning bool // the state has not passed as it should

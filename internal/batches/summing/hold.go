@@ -42,9 +42,10 @@ func (m *Machine) isHeld() bool {
 	return m.find(holds) != nil
 }
 
-// AwaitsState reports whether the trainer waits because a state passes to this peer or to another.
-func (m *Machine) AwaitsState() bool {
-	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld())
+// AwaitsPeers reports whether the trainer waits because a state passes to this peer or to another, or because an audit
+// needs more trainers.
+func (m *Machine) AwaitsPeers() bool {
+	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld() || m.lacksVoters())
 }
 
 // updateHold sets Status.Hold.

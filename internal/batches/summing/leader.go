@@ -20,23 +20,10 @@ func (m *Machine) isNextLeader() bool {
 	first := m.find(func(l *link) bool { return l.Head == m.self.Head && l.follows() })
 	allBegun := len(m.group) > len(m.view.Peers) && m.find((*link).isStarting) == nil
 	hasWaited := m.self.Last != nil || allBegun || m.passed(m.round.opened.Add(patience))
-	return first == m.self && hasWaited && !m.awaitsDonor() && !m.awaitsVoters()
+	return first == m.self && hasWaited && !m.awaitsDonor()
 }
 
 func (l *link) isStarting() bool { return l.Head.Chain == 0 }
-
-// awaitsVoters reports whether the trainers that have yet to begin could outvote those that have. Without them, the
-// gradients of a wrong trainer could enter the first sums.
-func (m *Machine) awaitsVoters() bool {
-	if m.self.Last != nil || !m.self.votes() || !m.self.Standing.IsNew() {
-		return false
-	}
-	voters := filter(m.group, func(l *link) bool { return l.Training && !l.silent })
-	late := filter(voters, (*link).isStarting)
-	isSpeakerLate := slices.ContainsFunc(late, func(l *link) bool { return l.Speaks }) // it wins a tie
-	canOutvote := 2*len(late) > len(voters) || 2*len(late) == len(voters) && isSpeakerLate
-	return canOutvote && !m.passed(m.round.opened.Add(hungAfter))
-}
 
 // awaitsDonor reports whether this peer has joined without the run's state, and another peer's trainer is about to
 // return, perhaps with one. A step in the meantime would leave the path of one machine, and yet beat an early state.

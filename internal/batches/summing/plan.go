@@ -11,23 +11,24 @@ import (
 // agenda is the leader's record of a round. It never withdraws a late task: backups train the same parts, and the first
 // results that cover the batch exactly once become the terms.
 type agenda struct {
-	opened     protocol.Time
-	unit       int // these five are as in a Plan
-	order      []int
-	bits       gradient.Bits
-	exempt     []ID
-	helpers    []ID
-	cuts       []Task // see Plan
-	tasks      []assignment
-	terms      []Task
-	closing    bool // see Plan
-	wasHeld    bool // see isHeld
-	audit      Scope
-	hasRetried bool // it has left out an outlier
-	begun      bool // a trainer has begun the step
-	begunAt    protocol.Time
-	expected   protocol.Duration // of the longest task in the first division
-	finished   bool              // the trainers have submitted all terms, and the samples that the leader awaits
+	opened      protocol.Time
+	unit        int // these five are as in a Plan
+	order       []int
+	bits        gradient.Bits
+	exempt      []ID
+	helpers     []ID
+	cuts        []Task // see Plan
+	tasks       []assignment
+	terms       []Task
+	closing     bool // see Plan
+	wasHeld     bool // see isHeld and awaitsVoters
+	hasToldWait bool // see awaitsVoters
+	audit       Scope
+	hasRetried  bool // it has left out an outlier
+	begun       bool // a trainer has begun the step
+	begunAt     protocol.Time
+	expected    protocol.Duration // of the longest task in the first division
+	finished    bool              // the trainers have submitted all terms, and the samples that the leader awaits
 }
 
 type assignment struct {
@@ -201,7 +202,7 @@ func (m *Machine) startClocks(members []*link) {
 	if !a.begun {
 		a.begunAt = m.now
 	}
-	a.begun = a.begun || slices.ContainsFunc(members, m.hasBegun)
+	a.begun = a.begun || slices.ContainsFunc(members, m.hasBegun) && !m.awaitsVoters()
 }
 
 // givesUp reports whether the sum must do without some parts, because no loop can repeat work. That loses samples, so
@@ -244,11 +245,13 @@ func (m *Machine) fillGaps(s survey, members []*link) survey {
 		if len(missing) == 0 || len(takers) == 0 || len(s.late) > 0 && !slices.ContainsFunc(takers, isIdle) {
 			break
 		}
-		if len(a.tasks) > 0 || len(s.finished) > 0 {
-			m.repair(missing[0], takers, s.pending)
-		} else if m.isHeld() {
+		isDivided := len(a.tasks) > 0 || len(s.finished) > 0
+		if !isDivided && m.isHeld() || m.awaitsVoters() {
 			a.wasHeld = true
 			break
+		}
+		if isDivided {
+			m.repair(missing[0], takers, s.pending)
 		} else if batch, known := m.nextBatch(members); known {
 			m.divide(batch, takers, members)
 		} else {

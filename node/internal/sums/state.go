@@ -87,14 +87,14 @@ func (h *Hub) releaseState(ev summing.Event) {
 	}
 }
 
-// AwaitsState returns the result of summing.Machine.AwaitsState. h may be nil.
-func (h *Hub) AwaitsState() bool {
+// AwaitsPeers returns the result of summing.Machine.AwaitsPeers. h may be nil.
+func (h *Hub) AwaitsPeers() bool {
 	if h == nil {
 		return false
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.machine.AwaitsState()
+	return h.machine.AwaitsPeers()
 }
 
 // Hurry passes on summing.Hurry. h may be nil.

@@ -51,6 +51,14 @@ def test_a_host_that_computes_something_else_never_counts(tmp_path, loop, fault,
     assert_lone_weights(tmp_path, loop)
 
 
+@pytest.mark.long
+def test_a_wrong_host_that_begins_first_never_counts(tmp_path):
+    output = run(tmp_path, "plain", "peer-1:late peer-2:tanh")
+    assert "the next step waits for more scripts" in output, output
+    assert method(output).startswith("suspect: peer-2 failed the audits, but has spoiled no step"), output
+    assert_lone_weights(tmp_path, "plain")
+
+
 @pytest.mark.parametrize("loop", ["declared", *LONG_LOOPS[::2]])
 def test_a_device_that_begins_to_fail_is_named_with_its_steps(tmp_path, loop):
     output = run(tmp_path, loop, "peer-2:noise")

@@ -26,6 +26,9 @@ class Data(torch.utils.data.Dataset):
         return len(self.x)
 
     def __getitem__(self, i):
+        if "late" in OWN and steps == 1:  # a plain loop has attached by then
+            OWN.remove("late")
+            time.sleep(8)
         noise = torch.randn(8, generator=self.random) / 10 if "augments" in OWN else 0
         return {"x": self.x[i] + noise, "labels": self.y[i]}
 

@@ -1,0 +1,105 @@
+package summing
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
+)
+
+func TestAWrongPeerThatBeginsLongBeforeTheOthersNeverCounts(t *testing.T) {
+	for _, method := range []Auditing{RepeatsPiece, TrainsWhole} {
+		for peers := 2; peers <= 5; peers++ {
+			n := auditedNetwork(t, uint64(peers), peers, method)
+			n.peers[1].model = 1
+			for _, p := range slices.Concat(n.peers[:1], n.peers[2:]) {
+				p.loading = 5 * patience
+			}
+			n.run()
+			n.requireExcluded("p1")
+			if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
+				t.Errorf("%s with %d peers: it has contributed to %+v", method, peers, spoiled)
+			}
+		}
+	}
+}
+
+func TestAWrongTrainerThatRestartsWhileTheOthersEvaluateNeverCounts(t *testing.T) {
+	for step := uint64(2); step < 6; step++ {
+		n := auditedNetwork(t, step, 3, RepeatsPiece)
+		wrong := n.peers[1]
+		wrong.restartsAt = step
+		n.when(func() bool { return wrong.restartsAt == 0 }, func() {
+			wrong.model = 1
+			wrong.offer.Process++
+			n.peers[0].evaluation = 20 * patience
+			n.peers[2].evaluation = 20 * patience
+		})
+		n.run()
+		n.requireExcluded("p1")
+		if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
+			t.Errorf("after step %d, it has contributed to %+v", step, spoiled)
+		}
+	}
+}
+
+func TestNoStepWaitsForTrainersThatNeedItsState(t *testing.T) {
+	n := auditedNetwork(t, 1, 3, RepeatsPiece)
+	for i, p := range n.peers[1:] {
+		p.loading = 2 * hungAfter
+		n.after(5*patience, func() {
+			p.offset = float32(1 + i)
+			n.begin(p, uint64(2+i))
+		})
+	}
+	n.after(hungAfter/2, func() { n.agenda = nil })
+	n.run()
+	n.requireMissed(0)
+}
+
+func TestAnEarlyTrainerIsExcusedAndTheUserIsToldOnce(t *testing.T) {
+	n := auditedNetwork(t, 1, 5, RepeatsPiece)
+	for _, p := range n.peers[2:] {
+		p.loading = 10 * patience
+	}
+	n.after(9*patience, func() {
+		if !n.peers[0].AwaitsPeers() || !n.peers[1].AwaitsPeers() {
+			t.Error("an early trainer seems to have stalled")
+		}
+	})
+	n.run()
+	if len(n.notices) != 1 || !strings.Contains(n.notices[0].Text, "audit needs a majority") {
+		t.Errorf("the notices are %+v", n.notices)
+	}
+}
+
+func TestTheFirstSumWaitsOnlyForTrainersThatItsVoteNeeds(t *testing.T) {
+	const loading = 2 * hungAfter
+	for name, c := range map[string]struct {
+		peers int
+		late  []int
+		wait  protocol.Duration
+	}{
+		"the second of two":               {2, []int{1}, patience},
+		"the speaker of three":            {3, []int{0}, patience},
+		"the last two of four":            {4, []int{2, 3}, patience},
+		"the speaker of two, which hangs": {2, []int{0}, hungAfter},
+	} {
+		n := auditedNetwork(t, 1, c.peers, RepeatsPiece)
+		for _, i := range c.late {
+			n.peers[i].loading = loading
+		}
+		n.run()
+		first := protocol.Never
+		for _, p := range n.peers {
+			if len(p.stepped) > 0 {
+				first = min(first, p.stepped[0])
+			}
+		}
+		if took := first.Sub(0); took < c.wait || took > c.wait+2*testParts*partTime {
+			t.Errorf("without %s, the first step ends after %v, want one step after %v", name, took, c.wait)
+		}
+	}
+}
