@@ -30,7 +30,15 @@ pytestmark = pytest.mark.skipif(torch.__version__ < "2.1", reason="--loss needs 
 
 
 @pytest.fixture
-def install(monkeypatch, tmp_path):
+def rival():
+    """Return the loop that divides calls. It divides nothing until it follows an optimizer."""
+    loop = CallsLoop()
+    yield loop
+    loop.end()
+
+
+@pytest.fixture
+def install(monkeypatch, tmp_path, rival):
     """Return a function that patches PyTorch until the test ends."""
     patched = [(dataloader._BaseDataLoaderIter, name) for name in fetching.METHODS]
     patched += (torch.optim.Optimizer, "__init__"), (torch.autograd, "backward")
@@ -43,7 +51,7 @@ def install(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("time.sleep", lambda _: None)
     monkeypatch.setattr(steps, "TIMED_STEPS", 0)
-    loop = Loop(is_sum=False, calls=CallsLoop())  # that follows no optimizer, and so divides nothing
+    loop = Loop(is_sum=False, calls=rival)
     yield loop.install
     loop._calls.close()
     gradients.release()
@@ -123,6 +131,24 @@ def test_an_unfit_loop_stops_in_its_first_steps(install, words, cause):
     install()
     with pytest.raises(SystemExit, match=cause):
         run_script(words)
+
+
+def test_calls_that_never_recur_leave_the_loop_to_its_loader(install, rival, tmp_path, monkeypatch):
+    class Detector(nn.Linear):
+        def forward(self, images, file):
+            self.last_file = file
+            return super().forward(images)
+
+    install()
+    model, sizes = Detector(1, 1), []
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    rival.add(optimizer)
+    with clocked(tmp_path, monkeypatch, tasks=always((4, 4))):
+        for number, images in enumerate(DataLoader(torch.ones(40 * 16, 1), 16)):
+            sizes.append(len(images))
+            model(images, f"{number}.png").mean().backward()
+            optimizer.step()
+    assert sizes == [16] * 2 + [4] * 38
 
 
 def test_a_loop_that_skips_divided_batches_stops(install, tmp_path, monkeypatch):

@@ -203,6 +203,7 @@ class Loop:
         if not self._batches.confirm():
             self._give_up(refusals.THREAD)
         if self._steps is None and not self._is_aside and optimizer is self._stepping()[0]:
+            self._rival.count_step()
             this = self._batches.current
             has_batch = self._is_patched and this is not None and not this.has_ended
             why = refusals.NO_LOADER if self._is_patched else refusals.NO_HOOK

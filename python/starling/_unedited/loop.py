@@ -42,7 +42,8 @@ class Loop(Listener):
         self._reasons: dict[str, bool] = {}  # for which calls stay whole, and whether the user knows each
         # These describe the script until it joins.
         self._called: dict[int, Any] = {}  # the outermost modules with trained parameters
-        self._verdicts: set[Verdict] = set()  # on their calls
+        self._verdicts: dict[Verdict, int] = {}  # on their calls, each with the step of its latest
+        self._step = 0  # see count_step
         self._trained: dict[int, Any] = {}  # their parameters that have required a gradient
         self._rows = 0  # the most in one of those
         self._has_differentiated = False
@@ -50,8 +51,17 @@ class Loop(Listener):
 
     @property
     def is_undecided(self) -> bool:
-        """Whether a further step would show if its calls can be divided."""
-        return any(verdict.is_open for verdict in self._verdicts) and not any(each.why for each in self._verdicts)
+        """Whether a further step would show if its calls can be divided.
+
+        It would not if a call with an open verdict has not recurred, as when its arguments include names of files.
+        """
+        latest = [seen for verdict, seen in self._verdicts.items() if verdict.is_open]
+        do_all_recur = bool(latest) and min(latest) >= self._step - 1
+        return do_all_recur and not any(each.why for each in self._verdicts)
+
+    def count_step(self) -> None:
+        """Note that the script has ended a step while this loop defers."""
+        self._step += 1
 
     @property
     def can_divide(self) -> bool:
@@ -139,7 +149,7 @@ class Loop(Listener):
         self._steps = None
         self._called = {}
         self._trained = {}
-        self._verdicts = set()
+        self._verdicts = {}
 
     def follows(self) -> bool:
         if self._steps is not None:
@@ -167,7 +177,7 @@ class Loop(Listener):
 
     def after_call(self, site: Site, verdict: Verdict) -> None:
         if self._steps is None:
-            self._verdicts.add(verdict)
+            self._verdicts[verdict] = self._step
         is_short_batch = site.rows == 1 and self._steps is not None and self._steps.divided.divisible
         if verdict.why and not is_short_batch:
             self._reasons.setdefault(f"{type(site.module).__name__}, because {verdict.why}", False)
