@@ -49,7 +49,7 @@ func (l *loop) apply(effect consensus.Effect) {
 	case consensus.Discrepancy:
 		l.report.Discrepancy(e)
 	case consensus.Agreed:
-		l.report.Agreed(l.machine.Final(), l.machine.Unconfirmed())
+		l.report.Agreed(l.ID(), l.machine.Final(), l.machine.Unconfirmed())
 		l.confirmSpeaker()
 	case consensus.Fetched:
 		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())

@@ -7,7 +7,7 @@ import (
 
 // Scores holds how well a model does on the held-out rows of all sites of a run that trains on tables.
 type Scores struct {
-	Score                // pooled over the sites that reveal theirs
+	Score                // pooled over the sites that reveal theirs, except those that are Earlier
 	Sites   []SiteScore  `json:"sites"`
 	Classes []ClassScore `json:"classes"` // empty for a regression
 }
@@ -42,8 +42,10 @@ func (s *Scores) Lines() []string {
 	revealed := 0
 	for _, site := range s.Sites {
 		text := site.Name + " withheld"
-		if site.Rows > 0 {
+		if site.Rows > 0 && !site.Earlier {
 			revealed++
+		}
+		if site.Rows > 0 {
 			text = fmt.Sprintf("%s %s (%d rows)", site.Name, site.figure(), site.Rows)
 		}
 		if site.Earlier && site.Rows > 0 {

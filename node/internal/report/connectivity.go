@@ -22,6 +22,7 @@ type connectivity struct {
 	differences map[consensus.Peer]string // the differing settings of every peer that was ever linked
 	relayed     map[consensus.Peer]bool   // neighbours whose link was last reported as relayed
 	sharers     map[consensus.Peer]bool   // past and present neighbours that have shared the model that this peer holds
+	departed    map[consensus.Peer]bool   // neighbours whose link has at some time closed before they had finished
 	rejections  map[string]time.Time      // when each message was printed; zero if it is queued
 }
 
@@ -54,6 +55,7 @@ var departures = map[gossip.DownReason]string{
 
 // Left reports why the link to a neighbour has closed.
 func (r *Reporter) Left(e gossip.Down) {
+	r.departed[e.Peer] = true
 	r.Say("left       %s %s", r.Members.Name(e.Peer), cmp.Or(departures[e.Reason], string(e.Reason)))
 }
 

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -105,7 +106,7 @@ func (r *Reporter) Discrepancy(d consensus.Discrepancy) {
 
 // Agreed says with which model the run has ended, and warns if other peers may have another. final is nil if the ending
 // was interrupted.
-func (r *Reporter) Agreed(final *protocol.Final, unconfirmed []consensus.Peer) {
+func (r *Reporter) Agreed(self consensus.Peer, final *protocol.Final, unconfirmed []consensus.Peer) {
 	r.checks.isUnconfirmed = len(unconfirmed) > 0
 	if len(unconfirmed) > 0 {
 		r.warn("W133", "warning", fmt.Sprintf("agreement on the final model is incomplete: %s did not confirm this peer's; "+
@@ -123,10 +124,24 @@ func (r *Reporter) Agreed(final *protocol.Final, unconfirmed []consensus.Peer) {
 		r.warn("W136", "warning", fmt.Sprintf("the final model holds the training of %d of the run's %d steps: "+
 			"run the same command again to train the rest", final.Total-final.Shortfall, final.Total))
 	}
+	r.checkSites(self, final)
 	if len(final.Contributors) > 1 {
 		r.Say("final      model %016x, the average of %s", final.Hash, r.nameSome(final.Contributors))
 	} else if len(unconfirmed) > 0 {
 		r.Say("final      model %016x, from %s", final.Hash, r.Members.Name(final.Source))
+	}
+}
+
+// checkSites warns about the sites that were cut off and have missed the final average. No other peer has their rows.
+func (r *Reporter) checkSites(self consensus.Peer, final *protocol.Final) {
+	if !r.Agent.Train.Spec().IsTable() || len(r.departed) == 0 {
+		return
+	}
+	isIncluded := func(p consensus.Peer) bool { return p == final.Source || slices.Contains(final.Contributors, p) }
+	sites := append(slices.Collect(maps.Keys(r.departed)), self)
+	if missing := slices.DeleteFunc(sites, isIncluded); len(missing) > 0 {
+		r.warn("W120", "warning", fmt.Sprintf("the final model lacks the last training of %s, and may fit the rows there "+
+			"badly: check the scores, and if necessary start all sites again with --fresh", r.nameSome(missing)))
 	}
 }
 

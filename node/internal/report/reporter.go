@@ -79,7 +79,7 @@ func New(c Config) *Reporter {
 	}
 	return &Reporter{Config: c, connectivity: connectivity{
 		differences: map[consensus.Peer]string{}, rejections: map[string]time.Time{},
-		relayed: map[consensus.Peer]bool{}, sharers: map[consensus.Peer]bool{},
+		relayed: map[consensus.Peer]bool{}, sharers: map[consensus.Peer]bool{}, departed: map[consensus.Peer]bool{},
 	}}
 }
 

@@ -164,6 +164,9 @@ func (b *Board) pool(reports []report) *observe.Scores {
 			site.Name += "/" + observe.ShortID(string(r.Peer))
 		}
 		scores.Sites = append(scores.Sites, site)
+		if site.Earlier {
+			continue
+		}
 		all.Rows, all.Correct = all.Rows+r.Rows, all.Correct+r.Correct
 		all.Loss, all.RMSE = all.Loss+float64(r.Rows)*r.Loss, all.RMSE+float64(r.Rows)*r.RMSE*r.RMSE
 		for _, c := range r.Classes {

@@ -65,10 +65,25 @@ func TestErrorsArePooledByTheirSquares(t *testing.T) {
 	t.Parallel()
 	a, b, members := newBoard("a"), newBoard("b"), []consensus.Peer{"a", "b"}
 	a.Record(train.Score{Samples: 30, RMSE: 1}, "final", time.Now())
-	b.Record(train.Score{Samples: 10, RMSE: 5}, "", time.Now())
+	b.Record(train.Score{Samples: 10, RMSE: 5}, "final", time.Now())
 	a.Answer("b", b.message())
 	want := []string{
 		"score      rmse 2.646 on the 40 held-out rows of all 2 sites",
+		"sites      a 1 (30 rows), b 5 (10 rows)",
+	}
+	if got := a.Scores(members).Lines(); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTheFinalScoreLeavesOutAnotherModel(t *testing.T) {
+	t.Parallel()
+	a, b, members := newBoard("a"), newBoard("b"), []consensus.Peer{"a", "b"}
+	a.Record(train.Score{Samples: 30, RMSE: 1}, "final", time.Now())
+	b.Record(train.Score{Samples: 10, RMSE: 5}, "", time.Now())
+	a.Answer("b", b.message())
+	want := []string{
+		"score      rmse 1 on the 30 held-out rows of 1 of 2 sites",
 		"sites      a 1 (30 rows), b 5 (10 rows, another model)",
 	}
 	if got := a.Scores(members).Lines(); !slices.Equal(got, want) {
