@@ -1,4 +1,4 @@
-"""Records when a process begins a forward pass for training, and with how many rows, whatever its tool."""
+"""Records when a process begins a forward pass for training, and with how many rows. It keeps it to one thread."""
 
 from __future__ import annotations
 
@@ -23,3 +23,6 @@ def counting(layer: Callable[..., Any], is_first: Callable[[Any], Any]) -> Calla
 functions = torch.nn.functional
 functions.embedding = counting(functions.embedding, lambda tokens: tokens.dim() == 2)
 functions.conv2d = counting(functions.conv2d, lambda images: images.shape[1] <= 3)
+
+# Ultralytics overrides OMP_NUM_THREADS. Its lone run would use both cores, and so would each of two peers.
+torch.set_num_threads = lambda _: None
