@@ -41,17 +41,15 @@ func (s *Scores) Lines() []string {
 	var lines, sites, classes []string
 	revealed := 0
 	for _, site := range s.Sites {
-		text := site.Name + " withheld"
-		if site.Rows > 0 && !site.Earlier {
+		switch {
+		case site.Rows == 0:
+			sites = append(sites, site.Name+" withheld")
+		case site.Earlier:
+			sites = append(sites, fmt.Sprintf("%s %s (%d rows, another model)", site.Name, site.figure(), site.Rows))
+		default:
 			revealed++
+			sites = append(sites, fmt.Sprintf("%s %s (%d rows)", site.Name, site.figure(), site.Rows))
 		}
-		if site.Rows > 0 {
-			text = fmt.Sprintf("%s %s (%d rows)", site.Name, site.figure(), site.Rows)
-		}
-		if site.Earlier && site.Rows > 0 {
-			text = strings.TrimSuffix(text, ")") + ", another model)"
-		}
-		sites = append(sites, text)
 	}
 	if len(sites) > 1 {
 		lines = append(lines, "score      "+s.pooled(revealed), "sites      "+strings.Join(sites, ", "))

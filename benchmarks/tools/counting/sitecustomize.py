@@ -1,4 +1,4 @@
-"""Records when a process begins a forward pass for training, and with how many rows. It keeps it to one thread."""
+"""Keeps a tool to one thread, and records when it begins a forward pass for training, and with how many rows."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ type agenda struct {
 	hasToldWait bool // see awaitsVoters
 	audit       Scope
 	hasRetried  bool // it has left out an outlier
-	begun       bool // a trainer has begun the step
+	begun       bool // a trainer has begun the step, and it awaits no voters
 	begunAt     protocol.Time
 	expected    protocol.Duration // of the longest task in the first division
 	finished    bool              // the trainers have submitted all terms, and the samples that the leader awaits
@@ -202,7 +202,9 @@ func (m *Machine) startClocks(members []*link) {
 	if !a.begun {
 		a.begunAt = m.now
 	}
-	a.begun = a.begun || slices.ContainsFunc(members, m.hasBegun) && !m.awaitsVoters()
+	if !a.begun && slices.ContainsFunc(members, m.hasBegun) {
+		a.begun = !m.awaitsVoters()
+	}
 }
 
 // givesUp reports whether the sum must do without some parts, because no loop can repeat work. That loses samples, so
