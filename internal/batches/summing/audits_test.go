@@ -88,6 +88,15 @@ func (n *network) requireExcluded(names ...protocol.Peer) {
 	}
 }
 
+// requireNeverCounted checks that only one peer has failed its audits, and that no sum has had its gradient.
+func (n *network) requireNeverCounted(name protocol.Peer, when string) {
+	n.t.Helper()
+	n.requireExcluded(name)
+	if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
+		n.t.Errorf("%s: %s has contributed to %+v", when, name, spoiled)
+	}
+}
+
 func TestHealthyPeersAreAuditedAtTheStartAndThenRegularly(t *testing.T) {
 	n := auditedNetwork(t, 1, 3, RepeatsPiece)
 	n.run()
@@ -114,10 +123,7 @@ func TestAPeerWithAnotherModelNeverCounts(t *testing.T) {
 			n := auditedNetwork(t, uint64(peers), peers, method)
 			n.peers[1].model = 1
 			n.run()
-			n.requireExcluded("p1")
-			if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
-				t.Errorf("%s with %d peers: it has contributed to %+v", method, peers, spoiled)
-			}
+			n.requireNeverCounted("p1", fmt.Sprintf("%s with %d peers", method, peers))
 		}
 	}
 }

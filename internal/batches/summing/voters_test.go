@@ -1,12 +1,12 @@
 package summing
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/batches/audit"
 )
 
 func TestAWrongPeerThatBeginsLongBeforeTheOthersNeverCounts(t *testing.T) {
@@ -18,10 +18,7 @@ func TestAWrongPeerThatBeginsLongBeforeTheOthersNeverCounts(t *testing.T) {
 				p.loading = 5 * patience
 			}
 			n.run()
-			n.requireExcluded("p1")
-			if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
-				t.Errorf("%s with %d peers: it has contributed to %+v", method, peers, spoiled)
-			}
+			n.requireNeverCounted("p1", fmt.Sprintf("%s with %d peers", method, peers))
 		}
 	}
 }
@@ -38,10 +35,7 @@ func TestAWrongTrainerThatRestartsWhileTheOthersEvaluateNeverCounts(t *testing.T
 			n.peers[2].evaluation = 20 * patience
 		})
 		n.run()
-		n.requireExcluded("p1")
-		if spoiled := n.peers[0].record.Spoiled; spoiled != (audit.Span{}) {
-			t.Errorf("after step %d, it has contributed to %+v", step, spoiled)
-		}
+		n.requireNeverCounted("p1", fmt.Sprintf("after step %d", step))
 	}
 }
 

@@ -61,12 +61,18 @@ func TestAllSitesOfAChainEndWithOneScore(t *testing.T) {
 	}
 }
 
+// endedBoard returns the board of a site that ended with the model "final", and has another site's score of a model.
+func endedBoard(otherModel string) (_ *Board, members []consensus.Peer) {
+	a, b := newBoard("a"), newBoard("b")
+	a.Record(train.Score{Samples: 30, RMSE: 1}, "final", time.Now())
+	b.Record(train.Score{Samples: 10, RMSE: 5}, otherModel, time.Now())
+	a.Answer("b", b.message())
+	return a, []consensus.Peer{"a", "b"}
+}
+
 func TestErrorsArePooledByTheirSquares(t *testing.T) {
 	t.Parallel()
-	a, b, members := newBoard("a"), newBoard("b"), []consensus.Peer{"a", "b"}
-	a.Record(train.Score{Samples: 30, RMSE: 1}, "final", time.Now())
-	b.Record(train.Score{Samples: 10, RMSE: 5}, "final", time.Now())
-	a.Answer("b", b.message())
+	a, members := endedBoard("final")
 	want := []string{
 		"score      rmse 2.646 on the 40 held-out rows of all 2 sites",
 		"sites      a 1 (30 rows), b 5 (10 rows)",
@@ -78,10 +84,7 @@ func TestErrorsArePooledByTheirSquares(t *testing.T) {
 
 func TestTheFinalScoreLeavesOutAnotherModel(t *testing.T) {
 	t.Parallel()
-	a, b, members := newBoard("a"), newBoard("b"), []consensus.Peer{"a", "b"}
-	a.Record(train.Score{Samples: 30, RMSE: 1}, "final", time.Now())
-	b.Record(train.Score{Samples: 10, RMSE: 5}, "", time.Now())
-	a.Answer("b", b.message())
+	a, members := endedBoard("")
 	want := []string{
 		"score      rmse 1 on the 30 held-out rows of 1 of 2 sites",
 		"sites      a 1 (30 rows), b 5 (10 rows, another model)",
