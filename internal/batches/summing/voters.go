@@ -26,7 +26,7 @@ func (m *Machine) canVoteSoon(l *link) bool {
 }
 
 // lacksVoters reports whether only untried trainers have begun the next step, and the others could outvote them.
-// Without those others, the sum could contain the gradients of a wrong trainer.
+// Without those others, the sum could contain the gradients of a wrong trainer. After hungAfter, they no longer count.
 func (m *Machine) lacksVoters() bool {
 	begun := filter(m.group, func(l *link) bool { return m.hasBegun(l) && !l.Standing.IsExcluded() })
 	if len(begun) == 0 || len(filter(begun, (*link).isUntried)) < len(begun) {
@@ -34,13 +34,14 @@ func (m *Machine) lacksVoters() bool {
 	}
 	missing := filter(m.group, func(l *link) bool { return !m.hasBegun(l) && m.canVoteSoon(l) })
 	isSpeakerMissing := slices.ContainsFunc(missing, func(l *link) bool { return l.Speaks })
-	return isMajority(len(missing), len(begun)+len(missing), isSpeakerMissing)
+	canOutvote := isMajority(len(missing), len(begun)+len(missing), isSpeakerMissing)
+	return canOutvote && !m.passed(m.round.opened.Add(hungAfter))
 }
 
 // awaitsVoters reports whether the leader must neither give out tasks nor time them. It tells the user once.
 func (m *Machine) awaitsVoters() bool {
 	a := m.round.agenda
-	if !m.lacksVoters() || m.passed(m.round.opened.Add(hungAfter)) {
+	if !m.lacksVoters() {
 		return false
 	}
 	if !a.hasToldWait && m.passed(a.opened.Add(patience)) {

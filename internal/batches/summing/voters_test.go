@@ -69,6 +69,23 @@ func TestAnEarlyTrainerIsExcusedAndTheUserIsToldOnce(t *testing.T) {
 	}
 }
 
+func TestATrainerIsNoLongerExcusedOnceTheLeaderHasGivenUp(t *testing.T) {
+	n := auditedNetwork(t, 1, 2, RepeatsPiece)
+	n.peers[0].loading = 2 * hungAfter
+	early := n.peers[1]
+	n.after(hungAfter-patience, func() {
+		m := *early.Machine
+		if !m.AwaitsPeers() {
+			t.Error("the early trainer seems to have stalled")
+		}
+		m.now = m.now.Add(2 * patience)
+		if m.AwaitsPeers() {
+			t.Error("the early trainer is excused after hungAfter")
+		}
+	})
+	n.run()
+}
+
 func TestTheFirstSumWaitsOnlyForTrainersThatItsVoteNeeds(t *testing.T) {
 	const loading = 2 * hungAfter
 	for name, c := range map[string]struct {
