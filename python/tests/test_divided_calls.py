@@ -70,7 +70,7 @@ def assert_same(result, expected, tolerance=1e-5):
     "name",
     [
         *("classes", "accumulation", "changing_rows", "checkpoints", "negatives", "chain", "teacher", "gan", "lbfgs"),
-        *("language", "logits_now_and_then", "frozen_critic", "lazy", "language compiles"),
+        *("language", "logits_now_and_then", "frozen_critic", "lazy", "language compiles", "file_names"),
     ],
 )
 def test_a_backup_takes_the_steps_of_one_machine(divide, caplog, name):

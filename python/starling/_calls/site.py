@@ -17,7 +17,7 @@ _TORCH: Any = torch  # the stubs of old versions lack some functions of autocast
 
 
 class Site:
-    """The rows are the first dimension of its first tensor. Any tensor or list of that length may have them."""
+    """The rows are the first dimension of its first tensor. Any tensor or column of that length may have them."""
 
     def __init__(self, run: Callable[..., Any], module: Any, args: tuple[Any, ...], options: dict[str, Any]) -> None:
         """run calls a module without dividing it or its layers."""
@@ -138,7 +138,7 @@ class Site:
 
 
 def _length(leaf: Any) -> int | None:
-    return len(leaf) if type(leaf) is list or isinstance(leaf, torch.Tensor) and leaf.dim() else None
+    return len(leaf) if trees.is_column(leaf) or isinstance(leaf, torch.Tensor) and leaf.dim() else None
 
 
 def _kind_of(leaf: Any) -> Any:

@@ -20,8 +20,18 @@ def is_dense(value: Any) -> bool:
 
 
 def is_plain(value: Any) -> bool:
-    """Report whether a value is a number, a text or the like, or a list of those."""
-    return isinstance(value, PLAIN) or type(value) is list and all(isinstance(item, PLAIN) for item in value)
+    """Report whether a value is a number, a text or the like, or a column of those."""
+    return isinstance(value, PLAIN) or is_column(value)
+
+
+def is_column(value: Any) -> bool:
+    """Report whether a value may have one number, text or the like for each row.
+
+    A DataLoader collates texts into a tuple. A tuple of numbers is more likely a shape.
+    """
+    if type(value) is tuple:
+        return bool(value) and all(isinstance(item, str) for item in value)
+    return type(value) is list and all(isinstance(item, PLAIN) for item in value)
 
 
 def _items(value: Any) -> list[tuple[Any, Any]] | None:

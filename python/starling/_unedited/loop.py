@@ -53,7 +53,7 @@ class Loop(Listener):
     def is_undecided(self) -> bool:
         """Whether a further step would show if its calls can be divided.
 
-        It would not if a call with an open verdict has not recurred, as when its arguments include names of files.
+        It would not if a call with an open verdict has not recurred, as when a text argument differs each time.
         """
         latest = [seen for verdict, seen in self._verdicts.items() if verdict.is_open]
         do_all_recur = bool(latest) and min(latest) >= self._step - 1

@@ -93,6 +93,14 @@ def changing_rows():
     return classify(network(), rows=lambda step: [12, 7, 1, 30, 2][step % 5])
 
 
+def file_names():
+    """Each row has a text, which a DataLoader has collated, and which the model uses."""
+    model = Module(lambda self, x, names: self.net(x) * torch.tensor([[len(name) / 8] for name in names]))
+    samples = [(torch.randn(WIDTH), f"{number}.png") for number in range(STEPS * ROWS)]
+    batches = iter(torch.utils.data.DataLoader(samples, ROWS))
+    return train(model, lambda _: model(*next(batches)).square().mean())
+
+
 def lazy():
     return classify(network(WIDTH, CLASSES, nn.LazyLinear(16)))
 
