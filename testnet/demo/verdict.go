@@ -11,7 +11,7 @@ func (c Config) Verdict(outcomes []Outcome, i int) string {
 		return "the machine could not sustain the step rate: these times are unreliable"
 	case c.Slow > 1 && one.StepRate < best.rate/2 && one.WaitingRatio > 0.3:
 		return fmt.Sprintf("all peers wait for the slow one: %.0f %% of the time is waiting", 100*one.WaitingRatio)
-	case one.Recall[Class] < best.recall-0.03:
+	case c.Slow > 1 && one.Recall[Class] < best.recall-0.03:
 		return "the slow peer's data are lost: " + recall
 	case one.TimeToTarget != nil && *one.TimeToTarget == best.time && len(outcomes) > 1:
 		return fmt.Sprintf("first at %.0f %%, and %s", 100*Target, recall)
