@@ -8,6 +8,7 @@ from launched import alone, launch, results
 
 pytestmark = pytest.mark.slow
 ROWS = 16 * 12 + 3  # of an epoch
+ALONE = "the fastest peer trains alone"
 
 
 def flags(words, more=""):
@@ -52,7 +53,7 @@ def test_two_peers_take_the_steps_of_one_machine(tmp_path, words):
 def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_result(tmp_path, words):
     output = launch(tmp_path, f"loop.py unpaced {words}", "--peers=2 --loss=mean")
     expected = alone(tmp_path, f"loop.py unpaced {words}")
-    assert output.count("the fastest peer trains alone") == 1, output
+    assert output.count(ALONE) == 1, output
     assert "method     declared" in output and "warning" not in output, output
     result = json.loads((tmp_path / "result.json").read_text())  # the launcher does not wait for the other peer
     assert result["weights"] == pytest.approx(expected["weights"], abs=1e-5)
@@ -63,7 +64,7 @@ def test_peers_whose_steps_are_too_short_to_share_train_alone_with_the_same_resu
 def test_a_peer_that_stands_by_completes_the_run_if_the_other_dies(tmp_path):
     output = launch(tmp_path, "loop.py unpaced dies-late", "--peers=2 --loss=mean")
     result = json.loads((tmp_path / "result.json").read_text())
-    assert "own speed" in output and "from peer-2" in output and "missing" not in output, output
+    assert ALONE in output and "from peer-2" in output and "missing" not in output, output
     assert result["weights"] == pytest.approx(alone(tmp_path, "loop.py unpaced")["weights"], abs=1e-5)
 
 
@@ -71,7 +72,7 @@ def test_a_peer_that_stands_by_completes_the_run_if_the_other_dies(tmp_path):
 def test_peers_that_keep_their_divided_batches_never_train_alone(tmp_path):
     output = launch(tmp_path, "loop.py unpaced cycle", "--peers=2 --loss=mean")
     expected = alone(tmp_path, "loop.py unpaced cycle")
-    assert "own speed" not in output and "missing" not in output, output
+    assert ALONE not in output and "missing" not in output, output
     for peer in results(tmp_path):
         assert peer["weights"] == pytest.approx(expected["weights"], abs=1e-5)
 
