@@ -115,6 +115,8 @@ func (m *Machine) scopeFor(workers, takers []*link) Scope {
 	canCompare := len(workers) > 1 || m.self.Offer.Audits == RepeatsPiece // see votesWhenIdle
 	isSavedUp := m.now >= m.budget.paidAt.Add(auditBudget*m.auditCost(workers))
 	switch {
+	case m.needsAudit(workers):
+		return AuditAll
 	case len(takers) < 2:
 		return NoAudit
 	case last.Review.IsDisputed || some(takers, audit.Standing.IsDoubted) || some(workers, audit.Standing.IsNew):
@@ -204,7 +206,9 @@ func (b ballot) isDecided() bool { return isMajority(b.Votes, len(b.voters), b.W
 // trusted returns the members whose gradients no audit or comparison has cast doubt on.
 func (m *Machine) trusted(members []*link) []*link {
 	b := m.vote(members)
-	trusted := filter(members, func(l *link) bool { return !l.Standing.IsExcluded() && !b.isOutvoted(l) })
+	trusted := filter(members, func(l *link) bool {
+		return !l.Standing.IsExcluded() && !b.isOutvoted(l) && !m.hasEscapedAudit(l)
+	})
 	trusted = m.withOneDivision(trusted)
 	outliers := m.outliers(trusted)
 	if len(outliers) != 1 || !m.mayBorrow(audit.Outlier) || m.hasOutlastedRetry() {

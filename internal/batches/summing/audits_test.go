@@ -12,12 +12,13 @@ import (
 
 // auditing is the part of a testPeer that takes part in audits.
 type auditing struct {
-	model       int    // from wrongFrom on; the others have model 0
-	hasSameLoss bool   // as model 0
-	wrongFrom   uint64 // a step
-	wrongUntil  uint64 // 0: for ever
-	spikesAt    uint64 // the step in which its gradients are huge; 0: none
-	isUntimed   bool   // its tasks have no time, like those in which a script tries its calls
+	model       int               // from wrongFrom on; the others have model 0
+	hasSameLoss bool              // as model 0
+	wrongFrom   uint64            // a step
+	wrongUntil  uint64            // 0: for ever
+	spikesAt    uint64            // the step in which its gradients are huge; 0: none
+	isUntimed   bool              // its tasks have no time, like those in which a script tries its calls
+	warmUp      protocol.Duration // before its next sample
 	batch       []float32
 	samples     int
 	record      audit.Record
@@ -58,10 +59,11 @@ func (n *network) audit(p *testPeer, i Instruction, train func()) {
 		s.Loss += float64(model)
 	}
 	p.samples++
-	n.after(auditTime, func() {
+	n.after(auditTime+p.warmUp, func() {
 		n.step(p, Sample{s})
 		train()
 	})
+	p.warmUp = 0
 }
 
 func (p *testPeer) miscalculate(values []float32) {

@@ -80,7 +80,7 @@ func (m *Machine) moveHead(h Head) {
 	m.self.Head = h
 	m.self.Plan = nil
 	m.trainer.lacksState = false
-	m.round = round{opened: m.now, terms: map[uint64]bool{}}
+	m.round = round{opened: m.now, voteOpened: m.now, terms: map[uint64]bool{}}
 	m.cancelCopy()
 	m.checkFull()
 	m.self.beginRound(h.Step)

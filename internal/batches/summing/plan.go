@@ -22,7 +22,7 @@ type agenda struct {
 	terms       []Task
 	closing     bool // see Plan
 	wasHeld     bool // see isHeld and awaitsVoters
-	hasToldWait bool // see awaitsVoters
+	hasToldWait bool // see tellWait
 	audit       Scope
 	hasRetried  bool // it has left out an outlier
 	begun       bool // a trainer has begun the step, and it awaits no voters
@@ -78,7 +78,7 @@ func (m *Machine) plan(members []*link) *Plan {
 		s = m.fillGaps(s, members)
 	}
 	awaited := m.awaited(members)
-	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0
+	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0 && !m.awaitsVotes()
 	p := &Plan{
 		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
 		Closing: a.closing, Audit: a.audit, Cuts: a.cuts,

@@ -11,7 +11,8 @@ import (
 // round is the work on the sum that follows the head.
 type round struct {
 	opened      protocol.Time
-	interrupted bool // by a pause of this peer
+	voteOpened  protocol.Time // like opened, but it includes a wait before the batch is divided
+	interrupted bool          // by a pause of this peer
 	attempt     attempt
 	terms       map[uint64]bool // of this peer, of which it has sent chunks
 	agenda      *agenda         // nil unless this peer leads

@@ -1,6 +1,7 @@
 package summing
 
-// This file delays a step until enough trainers are ready for its audit.
+// This file keeps the gradients of an unproven trainer out of the sums until other trainers have voted on it. The only
+// exceptions are that too few of those can vote, or that they have not done so within hungAfter.
 
 import (
 	"slices"
@@ -13,9 +14,12 @@ func isMajority(votes, voters int, winsTie bool) bool {
 	return 2*votes > voters || 2*votes == voters && winsTie
 }
 
-// isUntried reports whether no audit has confirmed the trainer, and no sum has had its gradient.
-func (l *link) isUntried() bool {
-	return l.votes() && l.Standing.IsNew() && l.Standing.Spoiled == audit.Span{}
+// isUnproven reports whether the trainer has neither passed an audit nor contributed to a sum, or has lost a vote and
+// is still doubted.
+func (l *link) isUnproven() bool {
+	s := l.Standing
+	isUntried := s.IsNew() && s.Spoiled == audit.Span{}
+	return l.votes() && (isUntried || s.IsDoubted() && s.Fault.Outcome == audit.Differs)
 }
 
 // canVoteSoon reports whether a trainer can reach the next step without a further sum. One that waits for a state
@@ -25,28 +29,73 @@ func (m *Machine) canVoteSoon(l *link) bool {
 	return l.Training && !l.silent && (l.isStarting() || isOnLog && l.votes())
 }
 
-// lacksVoters reports whether only untried trainers have begun the next step, and the others could outvote them.
-// Without those others, the sum could contain the gradients of a wrong trainer. After hungAfter, they no longer count.
-func (m *Machine) lacksVoters() bool {
-	begun := filter(m.group, func(l *link) bool { return m.hasBegun(l) && !l.Standing.IsExcluded() })
-	if len(begun) == 0 || len(filter(begun, (*link).isUntried)) < len(begun) {
+func (m *Machine) hasVoteExpired() bool { return m.passed(m.round.voteOpened.Add(hungAfter)) }
+
+// canBeOutvoted reports whether some trainers are all unproven, and the others could outvote them.
+func (m *Machine) canBeOutvoted(some []*link) bool {
+	if len(some) == 0 || len(filter(some, (*link).isUnproven)) < len(some) {
 		return false
 	}
-	missing := filter(m.group, func(l *link) bool { return !m.hasBegun(l) && m.canVoteSoon(l) })
-	isSpeakerMissing := slices.ContainsFunc(missing, func(l *link) bool { return l.Speaks })
-	canOutvote := isMajority(len(missing), len(begun)+len(missing), isSpeakerMissing)
-	return canOutvote && !m.passed(m.round.opened.Add(hungAfter))
+	others := filter(m.group, func(l *link) bool { return !slices.Contains(some, l) && m.canVoteSoon(l) })
+	winTie := slices.ContainsFunc(others, func(l *link) bool { return l.Speaks })
+	return isMajority(len(others), len(some)+len(others), winTie) && !m.hasVoteExpired()
 }
 
-// awaitsVoters reports whether the leader must neither give out tasks nor time them. It tells the user once.
+// lacksVoters reports whether the trainers that have begun the next step can be outvoted.
+func (m *Machine) lacksVoters() bool {
+	return m.canBeOutvoted(filter(m.group, func(l *link) bool { return m.hasBegun(l) && !l.Standing.IsExcluded() }))
+}
+
+// lacksVotes reports whether the trainers that lead the vote on the next sum can be outvoted by those that have yet to
+// vote.
+func (m *Machine) lacksVotes() bool {
+	b := m.vote(m.group)
+	hasAnswered := func(l *link) bool { return m.sampleOf(l) != nil || m.hasResults(l) }
+	isMissing := func(l *link) bool { return !hasAnswered(l) && m.canVoteSoon(l) }
+	leads := func(l *link) bool { return hasAnswered(l) && !b.isOutvoted(l) }
+	return b.Compared > 0 && m.find(isMissing) != nil && m.canBeOutvoted(filter(b.voters, leads))
+}
+
+func (m *Machine) hasResults(l *link) bool { return l.At == m.self.Head && l.Results != nil }
+
+// needsAudit reports whether some workers include an unproven one that any other trainer can vote on, now or soon.
+func (m *Machine) needsAudit(workers []*link) bool {
+	isCurrent := func(l *link) bool { return l.At == m.self.Head && l.isUnproven() }
+	return slices.ContainsFunc(workers, isCurrent) && len(filter(m.group, m.canVoteSoon)) > 1
+}
+
+// hasEscapedAudit reports whether an unproven trainer has results without a sample, and another can train those parts.
+func (m *Machine) hasEscapedAudit(l *link) bool {
+	canReplace := func(other *link) bool {
+		mayBeProven := !other.isUnproven() || other.At != m.self.Head // it has yet to judge itself
+		return mayBeProven && m.canVoteSoon(other) && other.Offer.Repeats && !m.isSpent(other)
+	}
+	isUnaudited := l.isUnproven() && m.hasResults(l) && !m.sampleOf(l).HasGradient()
+	return isUnaudited && m.find(canReplace) != nil && !m.hasVoteExpired()
+}
+
+// awaitsVoters reports whether the leader must neither give out tasks nor time them.
 func (m *Machine) awaitsVoters() bool {
-	a := m.round.agenda
 	if !m.lacksVoters() {
 		return false
 	}
-	if !a.hasToldWait && m.passed(a.opened.Add(patience)) {
+	m.tellWait()
+	return true
+}
+
+// awaitsVotes reports whether the leader must not append a sum whose terms are complete. It then asks all for a vote.
+func (m *Machine) awaitsVotes() bool {
+	if !m.lacksVotes() {
+		return false
+	}
+	m.round.agenda.audit = AuditAll // an earlier leader may have divided the batch
+	m.tellWait()
+	return true
+}
+
+func (m *Machine) tellWait() {
+	if a := m.round.agenda; !a.hasToldWait && m.passed(a.opened.Add(patience)) {
 		a.hasToldWait = true
 		m.emit(Notice{Text: "the next step waits for more scripts, because its audit needs a majority of the peers"})
 	}
-	return true
 }

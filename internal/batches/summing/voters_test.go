@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/batches/audit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func TestAWrongPeerThatBeginsLongBeforeTheOthersNeverCounts(t *testing.T) {
@@ -36,6 +38,34 @@ func TestAWrongTrainerThatRestartsWhileTheOthersEvaluateNeverCounts(t *testing.T
 		})
 		n.run()
 		n.requireNeverCounted("p1", fmt.Sprintf("after step %d", step))
+	}
+}
+
+func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
+	for seed := range testkit.Scale[uint64](12, 300) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			n := auditedNetwork(t, seed, 2+int(seed%4), RepeatsPiece)
+			wrong := n.peers[1]
+			wrong.model = 1
+			for _, p := range slices.Concat(n.peers[:1], n.peers[2:]) {
+				n.drawDelays(p)
+			}
+			n.run()
+			n.requireMissed(0)
+			if spoiled := wrong.self.Standing.Spoiled; spoiled != (audit.Span{}) {
+				t.Errorf("it has contributed to %+v", spoiled)
+			}
+		})
+	}
+}
+
+// drawDelays makes a trainer slow now and then, at any point of its first steps.
+func (n *network) drawDelays(p *testPeer) {
+	const longest = 10 * patience
+	delays := []*protocol.Duration{&p.loading, &p.warmUp, &p.delay, &p.evaluation}
+	for _, delay := range delays {
+		*delay = n.upTo(longest).Times(float64(n.random.IntN(2)))
+		n.after(n.upTo(2*longest), func() { *delay = n.upTo(longest) })
 	}
 }
 

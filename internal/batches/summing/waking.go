@@ -19,6 +19,7 @@ func (m *Machine) beginWaking() {
 	m.dropSamples()
 	m.countAbsence(false, 0)
 	m.round.opened = m.now
+	m.round.voteOpened = m.now
 	m.round.interrupted = true
 	m.self.Contact.Pauses++
 	for _, l := range m.links {
