@@ -13,14 +13,24 @@ import (
 	"testing"
 )
 
-// Peers may round a gradient to 8 bits, and its sum again, with an error of 3 % each time.
-const (
-	tallyTolerance   = 0.1
-	networkTolerance = 0.03
+// tallyTolerance allows for peers that round a gradient to 8 bits, and its sum again, with an error of 3 % each time.
+const tallyTolerance = 0.1
+
+// A rounding is the narrowest code that a soak allows, with the distance from the lone script's weights and losses that
+// it accepts. Rounding errors add up like a random walk. In the Trainer's 2,880 steps, 8 bits in half of them would
+// alone move the weights by 5 %, and so hide any fault.
+type rounding struct {
+	flags     []string // of starling run
+	tolerance float64
+}
+
+var (
+	defaultRounding = rounding{tolerance: 0.03}
+	fineRounding    = rounding{flags: []string{"--set", "train.min_bits=16"}, tolerance: 0.01}
 )
 
 // checkResults compares the output folder of a script with that of the same script alone.
-func checkResults(t testing.TB, dir, alone string) {
+func checkResults(t testing.TB, dir, alone string, tolerance float64) {
 	t.Helper()
 	if got, want := listFiles(t, dir), listFiles(t, alone); !slices.Equal(got, want) {
 		t.Errorf("the run has delivered %q, want %q", got, want)
@@ -39,10 +49,10 @@ func checkResults(t testing.TB, dir, alone string) {
 		}
 	}
 	t.Logf("the network differs from the lone script's by %.2g of its length", distance/length)
-	if !(distance/length <= networkTolerance) {
-		t.Errorf("want a difference of at most %v", networkTolerance)
+	if !(distance/length <= tolerance) {
+		t.Errorf("want a difference of at most %v", tolerance)
 	}
-	checkHistory(t, readHistory(t, dir), readHistory(t, alone))
+	checkHistory(t, readHistory(t, dir), readHistory(t, alone), tolerance)
 }
 
 func checkTally(t testing.TB, tally []float32, samples int) {
@@ -69,7 +79,7 @@ type entry struct {
 	Ahead    bool    // a plain loop has fallen behind, and has passed this step with the later model of another peer
 }
 
-func checkHistory(t testing.TB, got, want []entry) {
+func checkHistory(t testing.TB, got, want []entry, tolerance float64) {
 	t.Helper()
 	worst, ahead := 0.0, 0
 	for i, w := range want {
@@ -88,8 +98,8 @@ func checkHistory(t testing.TB, got, want []entry) {
 	if ahead > len(want)/2 {
 		t.Error("want at least half of the entries from the model of their step")
 	}
-	if len(got) != len(want) || !(worst <= networkTolerance) {
-		t.Errorf("the log has %d entries; want %d that differ by at most %v", len(got), len(want), networkTolerance)
+	if len(got) != len(want) || !(worst <= tolerance) {
+		t.Errorf("the log has %d entries; want %d that differ by at most %v", len(got), len(want), tolerance)
 	}
 }
 

@@ -49,6 +49,7 @@ type soak struct {
 	prefix   string   // of the Python environment
 	script   string   // its name
 	command  []string // the arguments of starling run
+	rounding rounding
 	launcher terminal
 	earlier  string    // the output of the launchers that have ended
 	members  []*Server // the hosts of the run so far
@@ -95,7 +96,7 @@ func newSoak(t *testing.T, script string, meanStep time.Duration, seed uint64) *
 
 // runTrainer adds hosts and stops the run early, so that most of it shows whether memory grows.
 func (s *soak) runTrainer() {
-	s.begin(3)
+	s.begin(3, fineRounding)
 	s.injectFaults(s.trainerFaults, []event{
 		{1.0 / 16, s.addHost}, {2.0 / 16, s.addHost}, {3.0 / 16, s.stopAndResume}, {6.0 / 16, s.computeWronglyForAWhile},
 	})
@@ -106,7 +107,7 @@ func (s *soak) runTrainer() {
 // them is the speaker.
 func (s *soak) runLoop() {
 	s.makeFaulty(s.servers[4])
-	s.begin(len(s.servers))
+	s.begin(len(s.servers), defaultRounding)
 	s.awaitExclusion()
 	s.drop(s.wrong) // a long pause would end it, because an excluded peer must not train by itself
 	s.injectFaults(s.commonFaults, []event{
@@ -116,17 +117,18 @@ func (s *soak) runLoop() {
 }
 
 // begin starts the run on the first hosts.
-func (s *soak) begin(hosts int) {
+func (s *soak) begin(hosts int, r rounding) {
+	s.rounding = r
 	s.members = slices.Clone(s.servers[:hosts])
 	var names []string
 	for _, h := range s.members {
 		names = append(names, h.Name)
 	}
-	s.command = []string{
+	s.command = slices.Concat(r.flags, []string{
 		"--hosts", strings.Join(names, ","), "--ssh-config", filepath.Join(s.Dir, "ssh_config"), "--venv", s.prefix,
 		"--memory", "gpu2=" + memoryLimit, "--memory", "gpu3=" + memoryLimit,
 		"--", "python3", s.script, strconv.Itoa(s.steps), secondsPerRow,
-	}
+	})
 	s.launcher = s.start(s.command...)
 	s.t.Cleanup(func() { s.keepLogs(s.t.ArtifactDir()) })
 	s.awaitTraining("the run has begun", s.members...)
@@ -148,7 +150,7 @@ func (s *soak) end(patterns ...string) {
 	s.do(func() error { return os.CopyFS(alone, os.DirFS("testdata")) })
 	s.runAlone(alone, "tallied.py")
 	s.runAlone(alone, s.script)
-	checkResults(s.t, filepath.Join(s.project, "out"), filepath.Join(alone, "out"))
+	checkResults(s.t, filepath.Join(s.project, "out"), filepath.Join(alone, "out"), s.rounding.tolerance)
 }
 
 // runAlone runs a script without Starling, and without pacing.
