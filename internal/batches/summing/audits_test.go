@@ -228,6 +228,7 @@ func TestNoFaultOfTheNetworkFailsAnAudit(t *testing.T) {
 			} else {
 				n.requireMissed(faults * testParts)
 			}
+			n.requireNoVoteExpired()
 			if r := n.peers[0].record; r.HasFailed || r.IsDoubted {
 				t.Errorf("the record is %+v", r)
 			}

@@ -122,11 +122,13 @@ func (m *Machine) newAgenda(members []*link) *agenda {
 
 // resultsOf returns the gradients that a peer holds for the next sum.
 func (m *Machine) resultsOf(l *link) []Result {
-	if l.At != m.self.Head || l.Results == nil || l.Order != orderID(m.round.agenda.order) {
+	if !m.hasResults(l) || l.Order != orderID(m.round.agenda.order) {
 		return nil
 	}
 	return items(l.Results)
 }
+
+func (m *Machine) hasResults(l *link) bool { return l.At == m.self.Head && l.Results != nil }
 
 func (m *Machine) hasBegun(l *link) bool { return l.At == m.self.Head && l.Phase >= Waiting }
 

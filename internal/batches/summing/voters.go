@@ -56,19 +56,25 @@ func (m *Machine) lacksVotes() bool {
 	return b.Compared > 0 && m.find(isMissing) != nil && m.canBeOutvoted(filter(b.voters, leads))
 }
 
-func (m *Machine) hasResults(l *link) bool { return l.At == m.self.Head && l.Results != nil }
-
 // needsAudit reports whether some workers include an unproven one that any other trainer can vote on, now or soon.
 func (m *Machine) needsAudit(workers []*link) bool {
-	isCurrent := func(l *link) bool { return l.At == m.self.Head && l.isUnproven() }
-	return slices.ContainsFunc(workers, isCurrent) && len(filter(m.group, m.canVoteSoon)) > 1
+	return slices.ContainsFunc(workers, m.staysUnproven) && len(filter(m.group, m.canVoteSoon)) > 1
 }
 
-// hasEscapedAudit reports whether an unproven trainer has results without a sample, and another can train those parts.
+// staysUnproven reports whether a trainer is unproven once it has judged its sample for the last sum.
+func (m *Machine) staysUnproven(l *link) bool {
+	last := m.self.Last
+	if last == nil || l.At != last.Parent || l.Sampled != last.Parent.Chain || !l.Sample.HasGradient() {
+		return l.isUnproven()
+	}
+	return last.Review.judge(l.id, l.Sample).Outcome == audit.Differs
+}
+
+// hasEscapedAudit reports whether an unproven trainer has results without a sample, and another may still replace them.
 func (m *Machine) hasEscapedAudit(l *link) bool {
 	canReplace := func(other *link) bool {
-		mayBeProven := !other.isUnproven() || other.At != m.self.Head // it has yet to judge itself
-		return mayBeProven && m.canVoteSoon(other) && other.Offer.Repeats && !m.isSpent(other)
+		isDone := m.hasBegun(other) && other.Spent
+		return !isDone && !m.staysUnproven(other) && m.canVoteSoon(other)
 	}
 	isUnaudited := l.isUnproven() && m.hasResults(l) && !m.sampleOf(l).HasGradient()
 	return isUnaudited && m.find(canReplace) != nil && !m.hasVoteExpired()

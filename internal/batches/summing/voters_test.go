@@ -44,18 +44,31 @@ func TestAWrongTrainerThatRestartsWhileTheOthersEvaluateNeverCounts(t *testing.T
 func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 	for seed := range testkit.Scale[uint64](12, 300) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			n := auditedNetwork(t, seed, 2+int(seed%4), RepeatsPiece)
+			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
+			n := auditedNetwork(t, seed, 2+int(seed/3%4), method)
 			wrong := n.peers[1]
 			wrong.model = 1
 			for _, p := range slices.Concat(n.peers[:1], n.peers[2:]) {
 				n.drawDelays(p)
 			}
-			n.run()
-			n.requireMissed(0)
+			if n.run(); method == RepeatsPiece { // the other loops do without a late portion
+				n.requireMissed(0)
+			}
+			n.requireNoVoteExpired()
 			if spoiled := wrong.self.Standing.Spoiled; spoiled != (audit.Span{}) {
 				t.Errorf("it has contributed to %+v", spoiled)
 			}
 		})
+	}
+}
+
+// requireNoVoteExpired checks that no step has waited for a vote that never came.
+func (n *network) requireNoVoteExpired() {
+	n.t.Helper()
+	for _, p := range n.peers {
+		if len(p.stepped) > 0 && slices.Max(p.stepped).Sub(0) >= hungAfter {
+			n.t.Errorf("%s takes its steps at %v", p.name, p.stepped)
+		}
 	}
 }
 
