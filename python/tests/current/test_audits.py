@@ -9,7 +9,7 @@ import torch
 from clocked import always, clocked
 from starling._hooks import samplers
 from starling._summing import fingerprint, signature, sketch
-from test_row_trial import OPTIONS, collate, counting, job
+from test_row_trial import OPTIONS, collate, counting, job, splits
 from test_shared_batches import assert_same, train  # noqa: F401
 from test_shared_loops import Job, fit, flat, nested
 from torch.utils.data import BatchSampler, DataLoader, RandomSampler, Sampler, default_collate
@@ -47,6 +47,20 @@ def test_a_host_with_smaller_micro_batches_gives_the_same_sample(run):
     options = OPTIONS | {"gradient_accumulation_steps": 4, "per_device_train_batch_size": 2}
     other = run(HALVES, job(), audits=lambda _: ALL, **options).samples[0]
     assert distance(other, plain) < 1e-5 and other["loss"] == pytest.approx(plain["loss"])
+
+
+def test_a_device_that_fails_the_trial_of_its_rows_repeats_the_same_piece_as_others(run):
+    def faulty(model):
+        def add_noise(_layer, _inputs, output):
+            output.register_hook(lambda gradient: gradient + torch.randn_like(gradient))
+
+        model.transformer.ln_f.register_forward_hook(add_noise)
+        return model
+
+    tasks = always((0, 1), (1, 7))
+    sound, failed = (run(tasks, make, audits=lambda _: ALL, **OPTIONS) for make in (job(), job(change=faulty)))
+    assert splits(sound) and not splits(failed)
+    assert failed.samples[-1]["inputs"] == sound.samples[-1]["inputs"]
 
 
 def test_other_labels_in_a_later_micro_batch_count_as_other_inputs(run):

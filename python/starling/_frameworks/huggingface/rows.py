@@ -118,10 +118,14 @@ class Rows:
         return self._losses.confirm(self._has_divided)
 
     def audit(self, train: Train, step: SharedStep) -> None:
-        """Repeat the first row of the step or, if that gives no gradient, its first micro-batch."""
+        """Repeat the first row of the step or, if that gives no gradient, its first micro-batch.
+
+        The piece must not depend on a trial. A faulty peer may fail that, and its sample could then not be compared.
+        """
         batch = self._batches[0]
         runs: dict[str, Callable[[], Any]] = {}
-        if step.batch.layout.splits and batch.is_divisible and not self._trainer.args.torch_compile:
+        has_rows = self._declared is not False and batch.size > 1 and batch.is_divisible
+        if has_rows and not self._trainer.args.torch_compile:
             runs["row"] = partial(self._train_first_row, train)
         runs["micro-batch"] = lambda: train(fresh(batch.inputs))
         inputs = [each.inputs for each in self._batches]  # the loss is divided by the labels of them all
