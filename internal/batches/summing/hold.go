@@ -45,7 +45,7 @@ func (m *Machine) isHeld() bool {
 // AwaitsPeers reports whether the trainer waits because a state passes to this peer or to another, or because an audit
 // needs more trainers.
 func (m *Machine) AwaitsPeers() bool {
-	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld() || m.lacksVoters() || m.lacksVotes())
+	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld() || m.lacksVoters() || m.isVoteOpen())
 }
 
 // updateHold sets Status.Hold.

@@ -78,7 +78,7 @@ func (m *Machine) plan(members []*link) *Plan {
 		s = m.fillGaps(s, members)
 	}
 	awaited := m.awaited(members)
-	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0 && !m.awaitsVotes()
+	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0 && !m.withholdsSum()
 	p := &Plan{
 		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
 		Closing: a.closing, Audit: a.audit, Cuts: a.cuts,

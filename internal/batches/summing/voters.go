@@ -1,7 +1,7 @@
 package summing
 
-// This file keeps the gradients of an unproven trainer out of the sums until other trainers have voted on it. The only
-// exceptions are that too few of those can vote, or that they have not done so within hungAfter.
+// This file keeps the gradients of an unproven trainer out of the sums until other trainers have voted on it. They count
+// without a vote only if too few of those can still vote on this sum, or after hungAfter.
 
 import (
 	"slices"
@@ -46,9 +46,9 @@ func (m *Machine) lacksVoters() bool {
 	return m.canBeOutvoted(filter(m.group, func(l *link) bool { return m.hasBegun(l) && !l.Standing.IsExcluded() }))
 }
 
-// lacksVotes reports whether the trainers that lead the vote on the next sum can be outvoted by those that have yet to
+// isVoteOpen reports whether the trainers that lead the vote on the next sum can be outvoted by those that have yet to
 // vote.
-func (m *Machine) lacksVotes() bool {
+func (m *Machine) isVoteOpen() bool {
 	b := m.vote(m.group)
 	hasAnswered := func(l *link) bool { return m.sampleOf(l) != nil || m.hasResults(l) }
 	isMissing := func(l *link) bool { return !hasAnswered(l) && m.canVoteSoon(l) }
@@ -89,9 +89,9 @@ func (m *Machine) awaitsVoters() bool {
 	return true
 }
 
-// awaitsVotes reports whether the leader must not append a sum whose terms are complete. It then asks all for a vote.
-func (m *Machine) awaitsVotes() bool {
-	if !m.lacksVotes() {
+// withholdsSum reports whether the leader must not append a sum whose terms are complete. It then asks all for a vote.
+func (m *Machine) withholdsSum() bool {
+	if !m.isVoteOpen() {
 		return false
 	}
 	m.round.agenda.audit = AuditAll // an earlier leader may have divided the batch
@@ -99,6 +99,7 @@ func (m *Machine) awaitsVotes() bool {
 	return true
 }
 
+// tellWait tells the user once in a round why the step is late.
 func (m *Machine) tellWait() {
 	if a := m.round.agenda; !a.hasToldWait && m.passed(a.opened.Add(patience)) {
 		a.hasToldWait = true
