@@ -1,7 +1,7 @@
 package summing
 
-// This file keeps the gradients of an unproven trainer out of the sums until other trainers have voted on it. They count
-// without a vote only if too few of those can still vote on this sum, or after hungAfter.
+// This file keeps the gradients of an unproven trainer out of the sums until other trainers have voted on it. They
+// count without a vote only if too few of those can still vote on this sum, or after hungAfter.
 
 import (
 	"slices"
