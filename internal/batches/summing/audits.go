@@ -43,7 +43,7 @@ type Review struct {
 	Compared   int               `json:",omitempty"` // likewise
 	IsDisputed bool              `json:",omitempty"` // a sample has differed from Reference
 	IsBinding  bool              `json:",omitempty"` // the missing votes would not have changed the winner
-	IsChecked  bool              `json:",omitempty"` // audits have confirmed all trainers with terms, or there is only one
+	IsChecked  bool              `json:",omitempty"` // all trainers with terms are confirmed, or one that none can outvote
 	AllAgree   bool              `json:",omitempty"` // they have confirmed all that are not excluded
 	Cost       protocol.Duration `json:",omitempty"` // by which repeated work has delayed the sum
 }
@@ -101,11 +101,9 @@ func (m *Machine) scopeFor(workers, takers []*link) Scope {
 	workers, takers = filter(workers, (*link).votes), filter(takers, (*link).votes)
 	last := cmp.Or(m.self.Last, &Entry{})
 	some := func(peers []*link, holds func(audit.Standing) bool) bool {
-		return slices.ContainsFunc(peers, func(l *link) bool {
-			isOutdated := l.At != m.self.Head && last.Plan.Audit != NoAudit // it has yet to judge itself
-			return !isOutdated && holds(l.Standing)
-		})
+		return slices.ContainsFunc(peers, func(l *link) bool { return holds(m.standingOf(l)) })
 	}
+	needsAll := last.Review.IsDisputed || some(takers, audit.Standing.IsDoubted) || some(workers, audit.Standing.IsNew)
 	isUrgent := some(workers, func(s audit.Standing) bool { return m.mayBorrow(s.Surprise) })
 	step := m.self.Head.Step
 	hasMissedOne := func(s audit.Standing) bool {
@@ -115,12 +113,10 @@ func (m *Machine) scopeFor(workers, takers []*link) Scope {
 	canCompare := len(workers) > 1 || m.self.Offer.Audits == RepeatsPiece // see votesWhenIdle
 	isSavedUp := m.now >= m.budget.paidAt.Add(auditBudget*m.auditCost(workers))
 	switch {
-	case m.needsAudit(workers):
+	case needsAll && len(filter(m.group, m.canVoteSoon)) > 1:
 		return AuditAll
 	case len(takers) < 2:
 		return NoAudit
-	case last.Review.IsDisputed || some(takers, audit.Standing.IsDoubted) || some(workers, audit.Standing.IsNew):
-		return AuditAll
 	case m.self.Offer.Ahead > 0 && m.budget.streak == 1: // only now do the trainers have whole batches
 		return AuditWorkers
 	case canCompare && (isUrgent || isDue && isSavedUp):
@@ -171,11 +167,18 @@ func numberOf(holds bool) int {
 }
 
 // sampleOf returns a trainer's sample for the next sum, or nil.
-func (m *Machine) sampleOf(l *link) *audit.Sample {
-	if l.Sampled != m.self.Head.Chain {
-		return nil
+func (m *Machine) sampleOf(l *link) *audit.Sample { return l.sampleAt(m.self.Head) }
+
+// hasVoted reports whether a trainer has given its sample for the next sum, or is past the time for one.
+func (m *Machine) hasVoted(l *link) bool { return m.sampleOf(l) != nil || m.hasResults(l) }
+
+// standingOf returns a trainer's standing for the next sum. Its status lags by one sum until it has applied the last.
+func (m *Machine) standingOf(l *link) audit.Standing {
+	last := m.self.Last
+	if last == nil || l.At != last.Parent {
+		return l.Standing
 	}
-	return l.Sample
+	return l.standingAfter(last, last.Plan.Audit != NoAudit && l.sampleAt(last.Parent) != nil)
 }
 
 // auditTimeOf returns the time that a trainer has needed before its first task for the next sum.
@@ -244,9 +247,15 @@ func (m *Machine) outliers(peers []*link) []*link {
 	})
 }
 
-// awaited returns the members without whose samples the leader does not yet append the sum.
-func (m *Machine) awaited(members []*link) []*link {
+// awaited returns the trainers without whose samples the leader does not yet append the sum. It waits for those that
+// can outvote an unproven trainer until the vote expires, and for any other only as long as a step may take.
+func (m *Machine) awaited(members []*link, hasAllTerms bool) []*link {
 	a := m.round.agenda
+	if needed := m.neededVoters(); hasAllTerms && len(needed) > 0 {
+		a.audit = AuditAll // an earlier leader may have divided the batch
+		m.tellWait()
+		return needed
+	}
 	if a.audit == NoAudit {
 		return nil
 	}
@@ -259,8 +268,7 @@ func (m *Machine) awaited(members []*link) []*link {
 		}
 		hasOnlyAudit := l.Offer.Audits == TrainsWhole && slices.ContainsFunc(a.tasks, l.isGiven)
 		isDecisive := isOpen || l.Standing.IsDoubted() || l.Speaks && l.Standing.IsNew()
-		hasAnswered := m.sampleOf(l) != nil || m.resultsOf(l) != nil
-		return !hasAnswered && (hasOnlyAudit || a.audit == AuditAll && isDecisive)
+		return !m.hasVoted(l) && (hasOnlyAudit || a.audit == AuditAll && isDecisive)
 	})
 	for _, l := range missing {
 		longest = max(longest, l.wholeStep())
@@ -289,7 +297,9 @@ func (m *Machine) review(p *Plan, members []*link) (r Review) {
 	}
 	unconfirmed := filter(members, func(l *link) bool { return !l.Standing.IsExcluded() && !isConfirmed(l) })
 	r.AllAgree = len(unconfirmed) == 0 && b.Compared > 1
-	r.IsChecked = len(workers) < 2 || !slices.ContainsFunc(unconfirmed, func(l *link) bool { return p.partsOf(l.id) > 0 })
+	unconfirmed = filter(unconfirmed, func(l *link) bool { return p.partsOf(l.id) > 0 })
+	others := filter(m.group, func(l *link) bool { return l.Training && p.partsOf(l.id) == 0 && !l.Standing.IsExcluded() })
+	r.IsChecked = len(unconfirmed) == 0 || len(workers) == 1 && !outvote(others, 1)
 	r.Cost = m.repeatedWork(p, members)
 	return r
 }

@@ -56,6 +56,17 @@ func (m *Machine) prefersCopy(source *link) bool {
 	return s.Offer.Calls && s.Offer.Total > 0 && hasJustBegun && source.Head.Step > s.Head.Step+minRecords
 }
 
+// prevails reports whether a peer at other gives up its state for h. Of two states that are equally far, that of the
+// speaker prevails. A plain loop takes a step before it joins, so a host with another model has other moments, and the
+// peers that took its state could not vote on its first gradients.
+func (m *Machine) prevails(h, other Head) bool {
+	speaker := m.find(func(l *link) bool { return l.Speaks && l.Version > 0 && l.follows() && !l.Standing.IsExcluded() })
+	if speaker != nil && h.rivals(other) && (h == speaker.Head || other == speaker.Head) {
+		return h == speaker.Head
+	}
+	return h.beats(other)
+}
+
 // requestCopy reports whether another peer has a better state, and asks for it.
 func (m *Machine) requestCopy() bool {
 	if m.awaitsPiece() {
@@ -67,7 +78,7 @@ func (m *Machine) requestCopy() bool {
 	head := m.self.Head
 	canGive := func(l *link) bool {
 		isPresent := l != nil && l.Phase != Absent && !l.silent
-		return isPresent && l.Head.beats(head) && !m.passed(l.movedAt.Add(hungAfter+l.wholeStep()))
+		return isPresent && m.prevails(l.Head, head) && !m.passed(l.movedAt.Add(hungAfter+l.wholeStep()))
 	}
 	keepsUp := func(l *link) bool { return !l.Full && l.Want == Request{} }
 	current := m.peer(m.self.Want.Donor)
@@ -76,7 +87,7 @@ func (m *Machine) requestCopy() bool {
 	}
 	var donor *link
 	for _, l := range m.group {
-		if canGive(l) && (donor == nil || l.At.beats(donor.At)) {
+		if canGive(l) && (donor == nil || m.prevails(l.At, donor.At)) {
 			donor = l
 		}
 	}

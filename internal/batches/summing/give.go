@@ -26,9 +26,10 @@ const (
 
 // delivery follows one receiver from its request until it can train. It outlasts its link by maxIdle.
 type delivery struct {
-	to     ID
-	stage  stage
-	serial uint64 // of the Request; 0 while that is interrupted
+	to      ID
+	stage   stage
+	serial  uint64 // of the Request; 0 while that is interrupted
+	isLevel bool   // the receiver was as far as this peer when it asked
 
 	state      *snapshot // only while sending
 	head       Head      // of that state
@@ -107,7 +108,7 @@ func (m *Machine) accept(l *link) {
 	l.served = l.Want.Serial
 	d, has := m.deliveryTo(l.id), l.Want.Has
 	if d == nil {
-		d = &delivery{to: l.id, progressAt: m.now}
+		d = &delivery{to: l.id, progressAt: m.now, isLevel: l.Head.rivals(m.self.Head)}
 		m.deliveries = append(m.deliveries, d)
 	}
 	d.serial = l.Want.Serial
@@ -122,12 +123,14 @@ func (m *Machine) accept(l *link) {
 
 func (m *Machine) beginSending(d *delivery, s *snapshot) {
 	*d = delivery{
-		to: d.to, stage: sending, serial: d.serial, wait: d.wait,
+		to: d.to, stage: sending, serial: d.serial, isLevel: d.isLevel, wait: d.wait,
 		state: s, head: s.head, size: cap(s.state), sendingAt: m.now, progressAt: m.now,
 	}
 }
 
-func (d *delivery) askAgain() { *d = delivery{to: d.to, serial: d.serial, progressAt: d.progressAt} }
+func (d *delivery) askAgain() {
+	*d = delivery{to: d.to, serial: d.serial, isLevel: d.isLevel, progressAt: d.progressAt}
+}
 
 // currentState returns a snapshot from which the log still leads to the head, or nil.
 func (m *Machine) currentState() *snapshot {

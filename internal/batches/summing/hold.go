@@ -6,6 +6,9 @@ package summing
 // their sums, and the receiver would catch up only if those arrived faster than they are made. The donor therefore asks
 // the leader to begin no further sum once its log has used up spareLogBytes. It withdraws that request when the
 // receiver can train, when that makes no progress, or when the wait would cost more time than it can still save.
+//
+// The run waits at once for a peer that has begun at the same step with other moments, as after a first step with other
+// rounding. That peer is not late, and the first audit needs it.
 
 import (
 	"cmp"
@@ -45,7 +48,7 @@ func (m *Machine) isHeld() bool {
 // AwaitsPeers reports whether the trainer waits because a state passes to this peer or to another, or because an audit
 // needs more trainers.
 func (m *Machine) AwaitsPeers() bool {
-	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld() || m.lacksVoters() || m.isVoteOpen())
+	return m.trainer.asks && (m.self.Want != Request{} || m.isHeld() || m.lacksVoters() || len(m.neededVoters()) > 0)
 }
 
 // updateHold sets Status.Hold.
@@ -101,6 +104,9 @@ func (m *Machine) holdFor(d *delivery) uint64 {
 	}
 	if isNext := m.isGiving() && m.takesGive(d); d.stage == asked && !isNext {
 		from.Step = max(from.Step+1, m.peer(d.to).Want.Step) // the leader must know before it appends that sum
+	}
+	if d.isLevel {
+		return min(from.Step, protocol.MaxPosition)
 	}
 	spare := m.spareLog / int64(s.Offer.Bytes(cmp.Or(m.trainer.applied, gradient.Exact)))
 	return min(from.Step, protocol.MaxPosition) + uint64(min(spare, maxRecords-1))

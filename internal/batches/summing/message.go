@@ -38,8 +38,8 @@ type Head struct {
 	Chain uint64 `json:"chain"`
 }
 
-// beats reports whether a peer at other gives up its state for h. The position does not come first, because a joining
-// peer may have the latest parameters with a new optimizer.
+// beats is the order of states on which all releases agree; see Machine.prevails. The position does not come first,
+// because a joining peer may have the latest parameters with a new optimizer.
 func (h Head) beats(other Head) bool {
 	if h.Chain == 0 {
 		return h.Depth > other.Depth
@@ -49,6 +49,11 @@ func (h Head) beats(other Head) bool {
 		cmp.Compare(h.Step, other.Step),
 		cmp.Compare(h.Chain, other.Chain),
 	) < 0
+}
+
+// rivals reports whether two states differ although they are equally far.
+func (h Head) rivals(other Head) bool {
+	return h.Step == other.Step && h.Depth == other.Depth && h.Chain != other.Chain && h.Chain != 0 && other.Chain != 0
 }
 
 func (h Head) valid() bool { return max(h.Step, h.Depth) <= protocol.MaxPosition }

@@ -70,6 +70,7 @@ type testPeer struct {
 	delay   protocol.Duration // of its next task
 	broken  bool              // its gradients are NaN
 	moments bool              // see Begin
+	origin  uint64            // of its first state
 	dead    bool
 	frozen  bool
 	held    []func() // what waits for the end of its freeze
@@ -109,7 +110,7 @@ func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 		n.peers = append(n.peers, &testPeer{
 			Machine: New(Config{Self: name, Forced: true}), name: name, actions: map[Action]int{}, wake: protocol.Never,
 			offer:  Offer{Shape: shapeOf(2 * minChunk), MicroBatches: testParts, Repeats: repeats, Eager: !repeats},
-			counts: make([]float32, testSteps*testParts),
+			counts: make([]float32, testSteps*testParts), origin: 1,
 		})
 	}
 	for i, p := range n.peers {
@@ -125,9 +126,9 @@ func newNetwork(t *testing.T, seed uint64, peers int, repeats bool) *network {
 // load starts a peer's trainer.
 func (n *network) load(p *testPeer) {
 	if p.loading == 0 {
-		n.begin(p, 1)
+		n.begin(p, p.origin)
 	} else {
-		n.after(p.loading, func() { n.begin(p, 1) })
+		n.after(p.loading, func() { n.begin(p, p.origin) })
 	}
 }
 

@@ -77,8 +77,9 @@ func (m *Machine) plan(members []*link) *Plan {
 	default:
 		s = m.fillGaps(s, members)
 	}
-	awaited := m.awaited(members)
-	a.finished = containsAll(s.finished, a.terms) && len(awaited) == 0 && !m.withholdsSum()
+	hasAllTerms := containsAll(s.finished, a.terms)
+	awaited := m.awaited(members, hasAllTerms)
+	a.finished = hasAllTerms && len(awaited) == 0
 	p := &Plan{
 		Unit: a.unit, Order: a.order, Terms: a.terms, Exempt: a.exempt, Helpers: a.helpers, Bits: max(a.bits, m.minBits()),
 		Closing: a.closing, Audit: a.audit, Cuts: a.cuts,

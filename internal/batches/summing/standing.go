@@ -122,22 +122,33 @@ func (m *Machine) lengthOf(d *draft) float64 {
 // judgeTrainer runs before the trainer applies a sum.
 func (m *Machine) judgeTrainer(e *Entry) {
 	s := m.self
-	var sample *audit.Sample
-	if s.Sampled == e.Parent.Chain {
-		sample = s.Sample
-	}
-	f, hasTerm := e.Review.judge(s.id, sample), e.Plan.partsOf(s.id) > 0
-	if hasTerm {
-		s.Standing.Spoiled = s.Standing.Spoiled.Union(audit.Span{First: e.Parent.Step + 1, Last: e.Parent.Step + 1})
-	}
-	if m.trainer.checks.isAudited || f.Outcome != audit.Unknown {
-		s.Standing.Note(f, e.Review.IsBinding)
-	}
-	if !hasTerm && slices.ContainsFunc(items(s.Results), func(r Result) bool { return r.Outlier }) {
-		s.Standing.Suspect()
-	}
+	s.Standing = s.standingAfter(e, m.trainer.checks.isAudited)
 	s.Sample = nil
 	m.recordSum(e)
+}
+
+// standingAfter returns the standing that a sum gives a trainer which has yet to apply it.
+func (l *link) standingAfter(e *Entry, isAudited bool) audit.Standing {
+	s := l.Standing
+	f, hasTerm := e.Review.judge(l.id, l.sampleAt(e.Parent)), e.Plan.partsOf(l.id) > 0
+	if hasTerm {
+		s.Spoiled = s.Spoiled.Union(audit.Span{First: e.Parent.Step + 1, Last: e.Parent.Step + 1})
+	}
+	if isAudited || f.Outcome != audit.Unknown {
+		s.Note(f, e.Review.IsBinding)
+	}
+	if !hasTerm && slices.ContainsFunc(items(l.Results), func(r Result) bool { return r.Outlier }) {
+		s.Suspect()
+	}
+	return s
+}
+
+// sampleAt returns the trainer's sample for the sum that follows a head, or nil.
+func (l *link) sampleAt(h Head) *audit.Sample {
+	if l.Sampled != h.Chain {
+		return nil
+	}
+	return l.Sample
 }
 
 func (m *Machine) recordSum(e *Entry) {

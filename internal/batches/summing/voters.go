@@ -14,10 +14,16 @@ func isMajority(votes, voters int, winsTie bool) bool {
 	return 2*votes > voters || 2*votes == voters && winsTie
 }
 
-// isUnproven reports whether the trainer has neither passed an audit nor contributed to a sum, or has lost a vote and
-// is still doubted.
-func (l *link) isUnproven() bool {
-	s := l.Standing
+// outvote reports whether some trainers together would win a vote against a number of others.
+func outvote(some []*link, others int) bool {
+	winTie := slices.ContainsFunc(some, func(l *link) bool { return l.Speaks })
+	return isMajority(len(some), len(some)+others, winTie)
+}
+
+// isUnproven reports whether a trainer has neither passed an audit nor contributed to a sum, or has lost a vote and is
+// still doubted.
+func (m *Machine) isUnproven(l *link) bool {
+	s := m.standingOf(l)
 	isUntried := s.IsNew() && s.Spoiled == audit.Span{}
 	return l.votes() && (isUntried || s.IsDoubted() && s.Fault.Outcome == audit.Differs)
 }
@@ -33,12 +39,11 @@ func (m *Machine) hasVoteExpired() bool { return m.passed(m.round.voteOpened.Add
 
 // canBeOutvoted reports whether some trainers are all unproven, and the others could outvote them.
 func (m *Machine) canBeOutvoted(some []*link) bool {
-	if len(some) == 0 || len(filter(some, (*link).isUnproven)) < len(some) {
+	if len(some) == 0 || len(filter(some, m.isUnproven)) < len(some) {
 		return false
 	}
 	others := filter(m.group, func(l *link) bool { return !slices.Contains(some, l) && m.canVoteSoon(l) })
-	winTie := slices.ContainsFunc(others, func(l *link) bool { return l.Speaks })
-	return isMajority(len(others), len(some)+len(others), winTie) && !m.hasVoteExpired()
+	return outvote(others, len(some)) && !m.hasVoteExpired()
 }
 
 // lacksVoters reports whether the trainers that have begun the next step can be outvoted.
@@ -46,37 +51,26 @@ func (m *Machine) lacksVoters() bool {
 	return m.canBeOutvoted(filter(m.group, func(l *link) bool { return m.hasBegun(l) && !l.Standing.IsExcluded() }))
 }
 
-// isVoteOpen reports whether the trainers that lead the vote on the next sum can be outvoted by those that have yet to
-// vote.
-func (m *Machine) isVoteOpen() bool {
-	b := m.vote(m.group)
-	hasAnswered := func(l *link) bool { return m.sampleOf(l) != nil || m.hasResults(l) }
-	isMissing := func(l *link) bool { return !hasAnswered(l) && m.canVoteSoon(l) }
-	leads := func(l *link) bool { return hasAnswered(l) && !b.isOutvoted(l) }
-	return b.Compared > 0 && m.find(isMissing) != nil && m.canBeOutvoted(filter(b.voters, leads))
-}
-
-// needsAudit reports whether some workers include an unproven one that any other trainer can vote on, now or soon.
-func (m *Machine) needsAudit(workers []*link) bool {
-	return slices.ContainsFunc(workers, m.staysUnproven) && len(filter(m.group, m.canVoteSoon)) > 1
-}
-
-// staysUnproven reports whether a trainer is unproven once it has judged its sample for the last sum.
-func (m *Machine) staysUnproven(l *link) bool {
-	last := m.self.Last
-	if last == nil || l.At != last.Parent || l.Sampled != last.Parent.Chain || !l.Sample.HasGradient() {
-		return l.isUnproven()
+// neededVoters returns the trainers that have yet to vote on the next sum, if they can outvote those that lead.
+func (m *Machine) neededVoters() []*link {
+	if m.find(m.isUnproven) == nil {
+		return nil
 	}
-	return last.Review.judge(l.id, l.Sample).Outcome == audit.Differs
+	b := m.vote(m.group)
+	leads := func(l *link) bool { return m.hasVoted(l) && !b.isOutvoted(l) }
+	if b.Compared == 0 || !m.canBeOutvoted(filter(b.voters, leads)) {
+		return nil
+	}
+	return filter(m.group, func(l *link) bool { return !m.hasVoted(l) && m.canVoteSoon(l) })
 }
 
 // hasEscapedAudit reports whether an unproven trainer has results without a sample, and another may still replace them.
 func (m *Machine) hasEscapedAudit(l *link) bool {
 	canReplace := func(other *link) bool {
 		isDone := m.hasBegun(other) && other.Spent
-		return !isDone && !m.staysUnproven(other) && m.canVoteSoon(other)
+		return !isDone && !m.isUnproven(other) && m.canVoteSoon(other)
 	}
-	isUnaudited := l.isUnproven() && m.hasResults(l) && !m.sampleOf(l).HasGradient()
+	isUnaudited := m.isUnproven(l) && m.hasResults(l) && !m.sampleOf(l).HasGradient()
 	return isUnaudited && m.find(canReplace) != nil && !m.hasVoteExpired()
 }
 
@@ -85,16 +79,6 @@ func (m *Machine) awaitsVoters() bool {
 	if !m.lacksVoters() {
 		return false
 	}
-	m.tellWait()
-	return true
-}
-
-// withholdsSum reports whether the leader must not append a sum whose terms are complete. It then asks all for a vote.
-func (m *Machine) withholdsSum() bool {
-	if !m.isVoteOpen() {
-		return false
-	}
-	m.round.agenda.audit = AuditAll // an earlier leader may have divided the batch
 	m.tellWait()
 	return true
 }

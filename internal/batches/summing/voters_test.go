@@ -25,6 +25,58 @@ func TestAWrongPeerThatBeginsLongBeforeTheOthersNeverCounts(t *testing.T) {
 	}
 }
 
+// beginWithMoments gives each trainer another first state, as after a step that it has taken before it joined.
+func (n *network) beginWithMoments() {
+	for _, p := range n.peers {
+		p.moments = true
+		p.origin = n.random.Uint64() | 1
+	}
+}
+
+func TestAWrongPeerWhoseFirstStateDiffersNeverCounts(t *testing.T) {
+	for seed := range testkit.Scale[uint64](24, 300) {
+		n := auditedNetwork(t, seed, 2+int(seed/2%3), []Auditing{RepeatsPiece, TrainsWhole}[seed%2])
+		n.beginWithMoments()
+		n.peers[1].model = 1
+		for _, p := range n.peers {
+			p.loading = n.upTo(5 * patience).Times(float64(n.random.IntN(2)))
+		}
+		n.run()
+		if spoiled := n.peers[1].self.Standing.Spoiled; spoiled != (audit.Span{}) || n.peers[0].actions[Load] > 0 {
+			t.Errorf("seed %d: it has contributed to %+v, and the speaker has had %v", seed, spoiled, n.peers[0].actions)
+		}
+		n.requireNoVoteExpired()
+	}
+}
+
+func TestPeersWhoseFirstStatesDifferShareTheSecondStep(t *testing.T) {
+	for peers := 2; peers <= 4; peers++ {
+		n := auditedNetwork(t, uint64(peers), peers, RepeatsPiece)
+		n.beginWithMoments()
+		n.giveTime = 5 * partTime
+		var second Entry
+		speaker := n.peers[0]
+		n.when(func() bool { return speaker.self.Head.Step == 2 }, func() { second = *speaker.self.Last })
+		n.run()
+		n.requireExcluded()
+		if len(second.Plan.workers()) != peers || !second.Review.AllAgree || speaker.record.Unchecked > 0 {
+			t.Errorf("with %d peers, the second sum is %+v, and the record %+v", peers, second, speaker.record)
+		}
+	}
+}
+
+func TestTheSumsOfOneTrainerAreUncheckedIfThoseThatCouldOutvoteItNeverVote(t *testing.T) {
+	for early, want := range []int{0, testSteps} { // the speaker wins a tie
+		n := auditedNetwork(t, 1, 2, RepeatsPiece)
+		n.peers[1-early].loading = 2 * hungAfter
+		n.after(2*hungAfter-patience, func() { n.agenda = nil })
+		n.run()
+		if r := n.peers[early].record; r.Unchecked != want {
+			t.Errorf("p%d has the record %+v, want %d unchecked sums", early, r, want)
+		}
+	}
+}
+
 func TestAWrongTrainerThatRestartsWhileTheOthersEvaluateNeverCounts(t *testing.T) {
 	for step := uint64(2); step < 6; step++ {
 		n := auditedNetwork(t, step, 3, RepeatsPiece)
@@ -42,7 +94,12 @@ func TestAWrongTrainerThatRestartsWhileTheOthersEvaluateNeverCounts(t *testing.T
 }
 
 func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
+	const escapesAudit = 50 // a seed in which the wrong trainer, which cannot repeat work, has results without a sample
+	seeds := []uint64{escapesAudit}
 	for seed := range testkit.Scale[uint64](12, 300) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
 			n := auditedNetwork(t, seed, 2+int(seed/3%4), method)
@@ -59,6 +116,25 @@ func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 				t.Errorf("it has contributed to %+v", spoiled)
 			}
 		})
+	}
+}
+
+func TestANewLeaderWaitsForTheVoteOnATrainerThatHasAllTerms(t *testing.T) {
+	for seed := range uint64(6) {
+		n := auditedNetwork(t, seed, 4, RepeatsPiece)
+		leader := slices.MinFunc(n.peers, func(p, q *testPeer) int { return byID(p.self, q.self) })
+		others := filter(n.peers[1:], func(p *testPeer) bool { return p != leader })
+		wrong := others[0]
+		wrong.model = 1
+		for _, p := range filter(n.peers, func(p *testPeer) bool { return p != wrong }) {
+			p.warmUp = 10 * patience
+		}
+		n.after(5*patience, func() { n.kill(leader) })
+		n.run()
+		n.requireMissed(0)
+		if s := wrong.self.Standing; s.Spoiled != (audit.Span{}) || !s.IsExcluded() {
+			t.Errorf("seed %d: its standing is %+v", seed, s)
+		}
 	}
 }
 

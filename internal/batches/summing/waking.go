@@ -34,15 +34,14 @@ func (m *Machine) isWaking() bool {
 }
 
 // yieldFork gives up a sum that this peer has appended just before its pause, if the others never got it and have
-// appended another. Both logs are then equally long, and the hashes alone might make the others discard their step.
+// appended another. Both logs are then equally long, and the tie might make the others discard their step.
 func (m *Machine) yieldFork() {
 	s := m.self
 	if !m.round.interrupted || !s.follows() || m.copy.state != nil {
 		return
 	}
 	hasGoneOn := func(l *link) bool {
-		isLevel := l.Head.Step == s.Head.Step && l.Head.Depth == s.Head.Depth
-		return l.follows() && l.Last != nil && !l.Contact.Waking && isLevel && s.Head.beats(l.Head)
+		return l.follows() && l.Last != nil && !l.Contact.Waking && s.Head.rivals(l.Head) && m.prevails(s.Head, l.Head)
 	}
 	if m.find(hasGoneOn) != nil {
 		m.disownState()

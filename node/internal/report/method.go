@@ -72,7 +72,8 @@ func (r *Reporter) method() string {
 		fmt.Sprintf("%d of %d sums of gradients had as few as %d bits; train.min_bits=32 makes all exact",
 			u.sums.Rounded, u.sums.All, u.sums.FewestBits))
 	add(c.Unchecked > 0, "unchecked", fmt.Sprintf("no audit could confirm the gradients in %s, because the peers "+
-		"have other random numbers or inputs, or one has an earlier release", counted(c.Unchecked, "sum")))
+		"have other random numbers or inputs, one has an earlier release, or only one has trained",
+		counted(c.Unchecked, "sum")))
 	add(c.isUnconfirmed, "unchecked", "not all peers have confirmed the final model")
 	add(c.IsDeclared, "declared", "the peers divided rows, which is exact if the loss is a mean or a sum over them, "+
 		"as starling run --verify can check")

@@ -17,9 +17,9 @@ def run(folder, loop, words, peers=2, code=0):
     return launch(folder, f"audited.py {loop} {words}", flags + " --loss=mean" * is_plain, code)
 
 
-def assert_lone_weights(folder, loop):
+def assert_lone_weights(folder, loop, words=""):
     weights = json.loads((folder / "result.json").read_text())["weights"]
-    assert weights == pytest.approx(alone(folder, f"audited.py {loop}")["weights"], abs=1e-5)
+    assert weights == pytest.approx(alone(folder, f"audited.py {loop} {words}")["weights"], abs=1e-5)
 
 
 def warnings(output):
@@ -57,6 +57,21 @@ def test_a_wrong_host_that_begins_first_never_counts(tmp_path):
     assert "the next step waits for more scripts" in output, output
     assert method(output).startswith("suspect: peer-2 failed the audits, but has spoiled no step"), output
     assert_lone_weights(tmp_path, "plain")
+
+
+@pytest.mark.parametrize("loop", ["plain", LONG_LOOPS[1]])
+def test_a_wrong_host_with_moments_from_its_first_step_never_counts(tmp_path, loop):
+    output = run(tmp_path, loop, "momentum peer-2:tanh")
+    assert method(output).startswith("suspect: peer-2 failed the audits, but has spoiled no step"), output
+    assert_lone_weights(tmp_path, loop, "momentum")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("loop", ["plain", "declared"])
+def test_a_host_whose_first_step_rounds_otherwise_is_audited_and_trains(tmp_path, loop):
+    output = run(tmp_path, loop, "momentum peer-2:bfloat16")
+    assert not warnings(output) and re.match(r"(exact|declared): .* \([1-9] audits?\)", method(output)), output
+    assert int(re.search(r"peer-2 trained (\d+) %", output)[1]) > 0, output
 
 
 @pytest.mark.parametrize("loop", ["declared", *LONG_LOOPS[::2]])
