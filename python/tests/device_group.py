@@ -5,6 +5,7 @@ ranks have entered it. gloo moves the data. The module also gives the device a c
 FSDP2 can shard a model on it, but cannot run a forward pass, which resizes storages.
 """
 
+import os
 import threading
 from contextlib import contextmanager
 
@@ -21,6 +22,9 @@ class Group(distributed.ProcessGroup):
     def __init__(self, store, rank, size, timeout):
         super().__init__(rank, size)
         self.gloo = distributed.ProcessGroupGloo(store, rank, size, timeout)
+
+    def all_gather_single(self, output, t, options):
+        return self.allgather([list(output.view(self.size(), *t.shape))], [t], options)
 
     def getBackendName(self):
         return NAME
@@ -103,4 +107,5 @@ device.backend.current_device = lambda: selection.index
 device.backend.device = lambda index: selection.of("index", index)
 for name in COLLECTIVES:
     setattr(Group, name, _collective(name))
+os.environ["TORCH_FR_BUFFER_SIZE"] = "0"  # the flight recorder of PyTorch 2.16 needs a backend in C++
 distributed.Backend.register_backend(NAME, Group, devices=[device.NAME])
