@@ -49,8 +49,9 @@ func (m *Machine) nextTask() (Range, *Plan) {
 			return t.Range, p
 		}
 	}
+	isDivided := len(p.Tasks) > 0 || len(p.Terms) > 0 // a new leader has no tasks for the results that it finds
 	switch mustVote := m.votesWhenIdle(p); {
-	case !isIdle || len(p.Tasks) == 0:
+	case !isIdle || !isDivided:
 	case mustVote && s.Offer.Audits == TrainsWhole:
 		return Range{Count: s.Offer.Parts()}, p
 	case mustVote || s.Offer.Eager || s.Faulty || m.trainer.timing.isStale(m.now):

@@ -119,22 +119,21 @@ func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 	}
 }
 
-func TestANewLeaderWaitsForTheVoteOnATrainerThatHasAllTerms(t *testing.T) {
-	for seed := range uint64(6) {
-		n := auditedNetwork(t, seed, 4, RepeatsPiece)
-		leader := slices.MinFunc(n.peers, func(p, q *testPeer) int { return byID(p.self, q.self) })
-		others := filter(n.peers[1:], func(p *testPeer) bool { return p != leader })
-		wrong := others[0]
-		wrong.model = 1
-		for _, p := range filter(n.peers, func(p *testPeer) bool { return p != wrong }) {
-			p.warmUp = 10 * patience
-		}
-		n.after(5*patience, func() { n.kill(leader) })
-		n.run()
-		n.requireMissed(0)
-		if s := wrong.self.Standing; s.Spoiled != (audit.Span{}) || !s.IsExcluded() {
-			t.Errorf("seed %d: its standing is %+v", seed, s)
-		}
+func TestANewLeaderAsksForTheVoteOnATrainerThatHasAllTerms(t *testing.T) {
+	n := auditedNetwork(t, 1, 3, RepeatsPiece)
+	leader, wrong := n.peers[1], n.peers[2]
+	if byID(wrong.self, leader.self) < 0 {
+		leader, wrong = wrong, leader
+	}
+	wrong.model = 1
+	leader.warmUp = hungAfter
+	n.peers[0].loading = 20 * patience
+	n.after(10*patience, func() { n.kill(leader) })
+	n.run()
+	n.requireMissed(0)
+	n.requireNoVoteExpired()
+	if s := wrong.self.Standing; s.Spoiled != (audit.Span{}) || !s.IsExcluded() {
+		t.Errorf("its standing is %+v", s)
 	}
 }
 
