@@ -119,6 +119,31 @@ func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 	}
 }
 
+func TestNoFaultHidesTheSumsOfAWrongTrainerOrHoldsUpAVote(t *testing.T) {
+	for seed := range testkit.Scale[uint64](12, 240) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
+			n := auditedNetwork(t, seed, 3+int(seed/3%3), method)
+			if seed%2 == 1 {
+				n.beginWithMoments()
+			}
+			wrong := n.peers[1]
+			wrong.model = 1
+			for _, p := range slices.Concat(n.peers[:1], n.peers[2:]) {
+				n.drawDelays(p)
+			}
+			n.drawFaults(5, 15*patience, 5*patience)
+			n.run()
+			n.requireNoVoteExpired()
+			r := n.peers[0].record
+			isTold := r.HasFailed || r.IsDoubted || r.Unchecked > 0
+			if spoiled := wrong.self.Standing.Spoiled; spoiled != (audit.Span{}) && !isTold {
+				t.Errorf("it has contributed to %+v, and the record is %+v", spoiled, r)
+			}
+		})
+	}
+}
+
 func TestANewLeaderAsksForTheVoteOnATrainerThatHasAllTerms(t *testing.T) {
 	n := auditedNetwork(t, 1, 3, RepeatsPiece)
 	leader, wrong := n.peers[1], n.peers[2]
