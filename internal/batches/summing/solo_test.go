@@ -1,6 +1,7 @@
 package summing
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -49,6 +50,24 @@ func TestWhenNothingPaysTheFastestPeerTrainsAtItsOwnSpeed(t *testing.T) {
 	}
 	if took := fast.stepped[testSteps-1].Sub(fast.stepped[judgedSteps-1]); took != (testSteps-judgedSteps)*wholeTime {
 		t.Errorf("its last steps take %v", took)
+	}
+}
+
+func TestTheReasonForASoloHasTheMeanOfStepsThatDiffer(t *testing.T) {
+	n := dividingCalls(t, 2)
+	p := n.peers[0]
+	n.when(func() bool { return p.self.Head.Step == 3 }, func() { n.agenda = nil })
+	n.run()
+	p.self.Offer.NoGain = true
+	for range judgedSteps {
+		p.verdict.balance.add(2*wholeTime, wholeTime)
+		p.verdict.count(true, false)
+	}
+	p.judgeSpeed(&p.self.Last.Plan) // this step has taken no time
+	var shared, lone float64
+	_, err := fmt.Sscanf(p.self.WantsSolo, "a shared step took %f ms, and one machine needs %f ms", &shared, &lone)
+	if err != nil || shared <= lone {
+		t.Errorf("the reason is %q (%v)", p.self.WantsSolo, err)
 	}
 }
 

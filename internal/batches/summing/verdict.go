@@ -142,7 +142,8 @@ func (m *Machine) judgeSpeed(p *Plan) {
 	isSlower, isFarOff := took > maxSlowness, took > farSlowness
 	if offer.Calls { // its short steps may lose less than its long ones save
 		v.balance.add(m.now.Sub(m.round.opened), m.loneStep())
-		pays = pays || 1-v.balance.slowness() >= callsSaving*(1-1/m.combinedSpeed())
+		took = v.balance.slowness()
+		pays = pays || 1-took >= callsSaving*(1-1/m.combinedSpeed())
 		isSlower = v.balance.isSlowerThan(maxSlowness)
 		isFarOff = v.balance.isSlowerThan(farSlowness)
 	}
