@@ -152,9 +152,10 @@ func (m *Machine) hearProgress(from consensus.Peer, report protocol.Progress) st
 	}
 	m.emitAll(changes)
 	p := m.job.partners[from]
-	nearsTheEnd := report.Position > max(p.report.Position, m.job.ModelPosition()) &&
-		report.Position <= float64(m.job.Total())
-	if m.ending != nil && nearsTheEnd {
+	total := float64(m.job.Total())
+	advances := report.Position > p.report.Position && report.Position <= total
+	appliesLastSums := report.Follows && !m.job.Lags(report.Position, total) // it fetches no model meanwhile
+	if m.ending != nil && advances && (report.Position > m.job.ModelPosition() || appliesLastSums) {
 		m.ending.busy(m.now)
 	}
 	p.report = report

@@ -54,6 +54,7 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		9771: "a short measurement of skew gave the strongest anchor",
 
 		2068:  "a spare peer kept the rounding error of its enlarged update",
+		3927:  "the last shared steps of two slow peers did not count as progress",
 		9130:  "the noisy loss of a spare portion passed for skew, under trickle",
 		11209: "a shared step that diverged fell back on the old model of a slow peer",
 		20411: "a peer kept asking for the model of a neighbour that hung",
