@@ -152,6 +152,6 @@ func toleranceOf(a, b *Sample) float64 {
 	if length := Length(a.Weights); length > 0 && len(a.Weights) == len(b.Weights) {
 		drift = vec.Distance(a.Weights, b.Weights) / length
 	}
-	rounding := a.Rounding * max(drift/max(a.Precision, SinglePrecision), 1)
+	rounding := float64(a.Rounding * max(drift/max(a.Precision, SinglePrecision), 1))
 	return max(floorOf(a, b), roundingMargin*rounding)
 }

@@ -42,7 +42,7 @@ func (l *Lengths) Add(length float64) Surprise {
 
 	l.count = min(l.count+1, lengthWindow)
 	l.deviation += (deviation - l.deviation) / float64(l.count)
-	l.mean += float64(l.mean*(bounded-1)) / lengthWindow
+	l.mean += float64(l.mean * (bounded - 1) / lengthWindow)
 	switch {
 	case ratio > outlierFactor:
 		return Outlier
