@@ -130,6 +130,7 @@ def test_unused_logits_do_not_travel(divide):
 @pytest.mark.parametrize("name", ["classes", "language", "accumulation", "chain", "checkpoints"])
 def test_gradients_leave_early_only_if_they_are_final(divide, monkeypatch, name):
     monkeypatch.setattr(gradients, "HOST_BUCKET", 128)
+    monkeypatch.setattr(gradients, "DEVICE_BUCKET", 128)
     with (
         mock.patch.object(Upload, "_send_early", autospec=True, side_effect=Upload._send_early) as early,
         mock.patch.object(Upload, "withdraw", autospec=True, side_effect=Upload.withdraw) as withdrawn,
