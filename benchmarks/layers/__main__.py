@@ -29,6 +29,7 @@ from . import runs
 from .runs import EXACT, FOLDER, JOB, limit_for, run
 
 MAX_DISTANCE, MAX_LOSS_ERROR, MAX_SLOWDOWN = 1e-3, 1e-3, 1.2
+RUNS = 3  # of which a time or a peak is the mean
 LAYER_MB = 176  # of the random Llama
 TRL = (
     "--use_peft --lora_dropout 0 --dtype float32 --bf16 false --use_cpu --output_dir out --max_steps 6 "
@@ -94,9 +95,10 @@ def step_time(name: str, job: list[str], *flags: str) -> float:
 def speed() -> Iterator[bool]:
     for name, model, resident in ("SmolLM2-135M", smol(), 7), ("8 layers of 1.1B", runs.random_llama(8), 2):
         job, limit = [*JOB, str(model), "--micro-batches=1", "--steps=8"], f"--memory={limit_for(model, resident)}"
-        times = [(step_time("resident", job), step_time("read", job, limit)) for _ in range(3)]
-        ratio = statistics.median(read / whole for whole, read in times)
-        print(f"{name}: {ratio:.2f} times the resident step;", ", ".join(f"{b:.2f} s / {a:.2f} s" for a, b in times))
+        times = [(step_time("resident", job), step_time("read", job, limit)) for _ in range(RUNS)]
+        whole, read = map(statistics.fmean, zip(*times))
+        ratio = read / whole
+        print(f"{name}: a step takes {read:.2f} s, and {whole:.2f} s with all layers, which is a ratio of {ratio:.2f}")
         yield ratio <= MAX_SLOWDOWN
 
 
@@ -107,8 +109,9 @@ def depth() -> Iterator[bool]:
             for layers in 4, 16:
                 model = runs.random_llama(layers)
                 job = [*JOB, str(model), "--micro-batches=1", "--steps=2", f"--cgroup={group}", f"--cap={cap}"]
-                out = run(FOLDER / "depth", job, ["--peers=1", f"--memory={limit_for(model, 0)}"])
-                peaks.append(runs.result(out)["peak"] / 1e6)
+                flags = ["--peers=1", f"--memory={limit_for(model, 0)}"]
+                peak = statistics.fmean(runs.result(run(FOLDER / "depth", job, flags))["peak"] for _ in range(RUNS))
+                peaks.append(peak / 1e6)
             print(f"under {cap / 1e9:g} GB, the peak is {peaks[0]:.0f} MB with 4 layers, and {peaks[1]:.0f} MB with 16")
             yield peaks[1] - peaks[0] < LAYER_MB  # the adapter, its optimizer and the inputs of the layers still grow
 
