@@ -2,7 +2,9 @@
 
 It installs each tool into an environment of its own, and runs it with a tiny model, alone and on two peers with a new
 run's settings. Each process has one thread, and no step is paced. A job fails unless each peer computes at most 55 % of
-the lone run's rows, the held-out loss is about the lone one, and the lone run's files come back.
+the lone run's rows, the held-out loss is about the lone one, and the lone run's files come back. Two jobs are
+no faster with shared batches, so their peers may train alone. Their rows are counted in a further run, which has
+train.batches=shared.
 
 With --speed, it lengthens each job until it trains for two minutes alone, and times that alone, on two peers and under
 torchrun. That takes about three hours. Leave the machine idle.
@@ -29,16 +31,22 @@ AIM_SECONDS = 140  # which leaves room for the variation between runs
 
 def result(name: str, arm: str, length: int, repetition: int, options: argparse.Namespace) -> Result:
     job = JOBS[name]
-    shared = f"{options.binary} run --peers=2 --http= {job.flags} -- {job.command}"
-    command = {"alone": job.command, "shared": shared, "torchrun": job.torchrun}[arm].replace("{length}", str(length))
+    launcher = f"{options.binary} run --peers=2 --http= {job.flags}"
+    commands = {
+        "alone": job.command,
+        "shared": f"{launcher} -- {job.command}",
+        "forced": f"{launcher} --set=train.batches=shared -- {job.command}",
+        "torchrun": job.torchrun,
+    }
+    command = commands[arm].replace("{length}", str(length))
     folder = options.results.resolve() / f"{name}-{length}-{arm}-{repetition}"
     return Result(*files.stored(folder.with_suffix(".json"), lambda: measure(job, command, folder)))
 
 
-def faults(job: Job, alone: Result, shared: Result) -> list[str]:
+def faults(job: Job, alone: Result, shared: Result, *, must_divide: bool) -> list[str]:
     other_files = sorted({*alone.files} ^ {*shared.files})
     checks = {
-        "a peer has computed too many rows": max(shared.rows) > job.max_share * sum(alone.rows),
+        "a peer has computed too many rows": must_divide and max(shared.rows) > job.max_share * sum(alone.rows),
         "the loss is too high": not shared.loss <= job.max_loss * alone.loss,
         f"these files differ: {other_files}": bool(other_files) or not alone.files,
     }
@@ -52,9 +60,11 @@ def print_row(name: str, *cells: str) -> None:
 
 def check(name: str, options: argparse.Namespace) -> list[str]:
     """Print the row of a short job, and return its faults."""
-    alone, shared = (result(name, arm, JOBS[name].length, 0, options) for arm in ("alone", "shared"))
-    print_row(name, shared.method, f"{max(shared.rows) / sum(alone.rows):.0%}", f"{shared.loss:.4g}, {alone.loss:.4g}")
-    return faults(JOBS[name], alone, shared)
+    job = JOBS[name]
+    alone, shared = (result(name, arm, job.length, 0, options) for arm in ("alone", "shared"))
+    divided = shared if job.sharing_pays else result(name, "forced", job.length, 0, options)
+    print_row(name, shared.method, f"{max(divided.rows) / sum(alone.rows):.0%}", f"{shared.loss:.4g}, {alone.loss:.4g}")
+    return sorted({*faults(job, alone, shared, must_divide=False), *faults(job, alone, divided, must_divide=True)})
 
 
 def speed(name: str, options: argparse.Namespace) -> list[str]:
@@ -73,7 +83,7 @@ def speed(name: str, options: argparse.Namespace) -> list[str]:
     losses = ", ".join(f"{fmean(run.loss for run in runs):.4g}" for runs in (alone, *others))
     methods = " or ".join(sorted({run.method for run in others[0]}))
     print_row(name, str(length), f"{training:.0f} s, {whole:.0f} s", *(cells + ["-"])[:2], methods, losses)
-    return sorted({fault for turn in turns for fault in faults(job, turn[0], turn[1])})
+    return sorted({fault for turn in turns for fault in faults(job, turn[0], turn[1], must_divide=job.sharing_pays)})
 
 
 HEADERS = {

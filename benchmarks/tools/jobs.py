@@ -17,7 +17,6 @@ SWIFT = (
     f"{TRAINER} --model base --model_type qwen2 --template default --tuner_type full --torch_dtype float32 "
     "--use_hf true --dataset data/swift/train.jsonl --add_version false --dataloader_num_workers 0"
 )
-AXOLOTL = "axolotl.yaml --max-steps={length}"
 LLAMAFACTORY = "llamafactory.yaml max_steps={length}"
 YOLO = "model=yolo11n.yaml data=shapes/data.yaml imgsz=96 device=cpu amp=False plots=False pretrained=False"
 
@@ -34,15 +33,15 @@ class Job(NamedTuple):
     length: int = 60  # of the check
     score: str = f"{TEXT} sft"  # prints the held-out loss of the result
     flags: str = ""  # of starling run
+    sharing_pays: bool = True  # otherwise the peers of a new run may rightly train alone
     max_share: float = 0.55
     max_loss: float = 1.02  # as a multiple of the lone one
 
 
 TOOLS = {
     "trl": Job(environments.TRL, f"trl sft {TRL} {WHOLE}", f"{TORCHRUN} -m trl.scripts.sft {TRL} {HALF}"),
-    "axolotl": Job(
-        environments.AXOLOTL, f"axolotl train {AXOLOTL}", f"{TORCHRUN} -m axolotl.cli.train {AXOLOTL} {HALF}"
-    ),
+    # Under torchrun, axolotl puts each process's model on a GPU.
+    "axolotl": Job(environments.AXOLOTL, "axolotl train axolotl.yaml --max-steps={length}"),
     "llamafactory": Job(
         environments.LLAMAFACTORY,
         f"llamafactory-cli train {LLAMAFACTORY}",
@@ -62,6 +61,7 @@ TOOLS = {
         length=8,
         score="python shapes.py score",
         flags="--loss=sum",
+        sharing_pays=False,
         max_loss=1.1,
     ),
     "diffusers": Job(
@@ -76,6 +76,7 @@ TOOLS = {
         "python with_adadelta.py {length}",
         length=3000,
         score="python with_adadelta.py score",
+        sharing_pays=False,
         max_loss=1.1,
     ),
 }
