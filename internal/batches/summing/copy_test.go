@@ -254,12 +254,22 @@ func TestNoFaultDuringLargeCopiesStallsTheSums(t *testing.T) {
 			for _, p := range n.peers[1:] {
 				p.offer.Eager = seed%3 == 0
 				p.restartsAt = n.random.Uint64N(testSteps / 2)
+				p.isSeeded = seed/4%2 == 0
 			}
 			n.drawFaults(5, maxIdle, 2*maxIdle)
 			n.run()
 			n.requireMissed(0)
 		})
 	}
+}
+
+// A peer that is late for the first sum asks for it. With a seed, its next trainer begins at the same head.
+func TestARestartedPeerAsksAgainForASumThatItHasHad(t *testing.T) {
+	n, receiver := copyingNetwork(t, 2)
+	receiver.isSeeded = true
+	n.after(partTime, func() { n.freeze(receiver, 2*testParts*partTime) })
+	n.run()
+	n.requireOneTransfer(receiver)
 }
 
 func TestAJoiningPeerWaitsForATrainerThatRestarts(t *testing.T) {

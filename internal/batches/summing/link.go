@@ -28,8 +28,8 @@ type link struct {
 	outputs   outputs
 	meter     meter
 	movedAt   protocol.Time // when its Head last changed
-	asked     Head          // in the last Ask
-	answer    Answer        // the last one
+	asked     Head          // in the last Ask of this round
+	answer    Answer        // to that
 	served    uint64        // the Serial of its last Request that this peer has accepted
 	otherData bool          // its trainer has been seen to read other samples
 }
@@ -53,8 +53,11 @@ func (l *link) reaches(other *link) bool {
 	return slices.Contains(items(l.Links), other.id) && slices.Contains(items(other.Links), l.id)
 }
 
-// beginRound forgets the chunks that a peer at a step has no use for.
+// beginRound forgets the chunks that a peer at a step has no use for. It also forgets the last Ask, because a trainer
+// that restarts may return to the head of that, and then needs the sum again.
 func (l *link) beginRound(step uint64) {
+	l.asked = Head{}
+	l.answer = Answer{}
 	clear(l.offered)
 	maps.DeleteFunc(l.inbox, func(k Key, _ gradient.Vector) bool { return !k.isDue(step) })
 }
