@@ -9,7 +9,7 @@ forward pass that counts. The transfer is the time that the state needs at the r
 A peer's memory is that of its agent and its script together. The table has its peak from the kill until three steps
 after the return, less its peak in the shared steps before.
 
-Needs Linux, Go and PyTorch 2.4. Row 2 needs about 18 GB of memory. Leave the machine idle.
+Needs Linux, Go and PyTorch 2.4. Row 2 needs about 7 GB of memory. Leave the machine idle.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ class Row(NamedTuple):
     steps: int
 
 
-ROWS = {1: Row(30_000_000, 2, 40), 2: Row(300_000_000, 10, 30)}
+ROWS = {1: Row(30_000_000, 2, 40), 2: Row(100_000_000, 4, 30)}
 
 
 class Step(NamedTuple):
