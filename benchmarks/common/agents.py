@@ -80,6 +80,14 @@ def json_lines(path: Path) -> list[Any]:
     return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
 
+def reserve_port() -> socket.socket:
+    """Return a bound socket that does not listen. An agent can listen on its port, but Linux assigns it to no other."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind((LOOPBACK, 0))
+    return holder
+
+
 class Agent:
     """One peer in a directory of its own."""
 
@@ -90,7 +98,7 @@ class Agent:
         folder.mkdir()
         init = [options.binary, "agent", "init", "benchmark", "--port", "0"]
         output = subprocess.check_output(init, cwd=folder, env=ENVIRONMENT, text=True, stderr=subprocess.STDOUT)
-        self._port = socket.create_server((LOOPBACK, 0))  # reserved until start
+        self._port = reserve_port()
         self._port_number: int = self._port.getsockname()[1]
         self._id = re.findall(r"12D3\w+", output)[0]
         self._host = self._hub = LOOPBACK
@@ -128,7 +136,6 @@ class Agent:
         command = [self._options.binary, "exec" if script else "up", "--listen", self._listen, "--http", ""]
         command += [f"--set={setting}" for setting in settings] + [f"--peer={other.address}" for other in others]
         command = [*self._prefix, *capped([*command, "--", *script], self._options.memory * 1e9 / (1 + len(others)))]
-        self._port.close()
         self._deadline = time.monotonic() + self._options.timeout
         with (self.folder / "log").open("w") as log:
             self._process = subprocess.Popen(command, cwd=self.folder, env=ENVIRONMENT, stdout=log, stderr=log)
@@ -148,6 +155,7 @@ class Agent:
         """Kill the agent, which also ends its script, and keep its logs if that was requested."""
         self._process.kill()
         self._process.wait()
+        self._port.close()
         if self._options.logs:
             target = self._options.logs / self.folder.parent.name / self.folder.name
             shutil.copytree(self.folder, target, ignore=shutil.ignore_patterns("agent.*"))
