@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import argparse
 import io
-import socket
 import subprocess
 import tempfile
 import time
@@ -30,7 +29,7 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
 from benchmarks import ROOT
-from benchmarks.common.agents import program
+from benchmarks.common.agents import program, reserve_port
 
 SHARES = (0.72, 0.2, 0.08)  # of the sites' rows
 TEST_SHARE = 0.3  # of the rows, which no site gets
@@ -103,10 +102,7 @@ def reference(table: Table, rows: Any, seed: int) -> Any:
 def train(binary: str, folders: Sequence[Path], settings: Sequence[str], random: Any) -> None:
     """Run a new agent in each folder. They start in a random order, and all know only the address of the first."""
     with ExitStack() as stack:
-        # While this socket is bound, no program gets its port by chance. It does not listen, so the first agent may.
-        reserved = stack.enter_context(socket.socket())
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", 0))
+        reserved = stack.enter_context(reserve_port())
         first = f"/ip4/127.0.0.1/tcp/{reserved.getsockname()[1]}"
         agents = []
         for i in random.permutation(len(folders)):
