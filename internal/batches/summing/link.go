@@ -28,7 +28,7 @@ type link struct {
 	outputs   outputs
 	meter     meter
 	movedAt   protocol.Time // when its Head last changed
-	asked     Head          // in the last Ask of this round
+	isAsked   bool          // this peer has sent it an Ask in this round
 	answer    Answer        // to that
 	served    uint64        // the Serial of its last Request that this peer has accepted
 	otherData bool          // its trainer has been seen to read other samples
@@ -54,9 +54,9 @@ func (l *link) reaches(other *link) bool {
 }
 
 // beginRound forgets the chunks that a peer at a step has no use for. It also forgets the last Ask, because a trainer
-// that restarts may return to the head of that, and then needs the sum again.
+// that restarts may return to an earlier head, and then needs the sum again.
 func (l *link) beginRound(step uint64) {
-	l.asked = Head{}
+	l.isAsked = false
 	l.answer = Answer{}
 	clear(l.offered)
 	maps.DeleteFunc(l.inbox, func(k Key, _ gradient.Vector) bool { return !k.isDue(step) })
@@ -94,7 +94,7 @@ func (m *Machine) removeLink(name protocol.Peer) {
 	m.links = filter(m.links, func(other *link) bool { return other != l })
 	m.log.gapUntil = m.self.Head.Step + 2
 	for _, other := range m.links { // their answers may have relied on chunks in its inbox
-		other.asked = Head{}
+		other.isAsked = false
 	}
 	m.listLinks()
 }

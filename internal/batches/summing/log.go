@@ -134,7 +134,7 @@ func (m *Machine) source() (best *link) {
 		lacks := l.answer == Answer{Parent: head}
 		switch {
 		case !isAhead || lacks || l.silent:
-		case l.asked == head:
+		case l.isAsked:
 			return l
 		case best == nil || l.entryAfter(head) != nil:
 			best = l
@@ -163,8 +163,8 @@ func (m *Machine) catchUp(source *link) bool {
 	}
 	isSilentOwner := func(l *link) bool { return l.silent && slices.Contains(entry.Plan.owners(), l.id) }
 	isSent := isMember && head.Step >= m.log.gapUntil && m.find(isSilentOwner) == nil
-	if !isSent && source.asked != head {
-		source.asked = head
+	if !isSent && !source.isAsked {
+		source.isAsked = true
 		m.emit(Send{To: source.name, Message: Ask{Parent: head, Only: m.lacking(entry)}})
 	}
 	return false
