@@ -219,6 +219,7 @@ func TestSumsWithATrainerOfAnEarlierReleaseAreUnchecked(t *testing.T) {
 func TestNoFaultOfTheNetworkFailsAnAudit(t *testing.T) {
 	for seed := range testkit.Scale[uint64](12, 1000) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
 			n := auditedNetwork(t, seed, 2+int(seed/3%4), method)
 			const faults = 5

@@ -249,6 +249,7 @@ func TestADamagedStateNeverReachesTheTrainer(t *testing.T) {
 func TestNoFaultDuringLargeCopiesStallsTheSums(t *testing.T) {
 	for seed := range testkit.Scale[uint64](16, 2000) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			n := newNetwork(t, seed, 2+int(seed%4), true)
 			n.withLargeStates(10*minPiece, n.upTo(transferTime))
 			for _, p := range n.peers[1:] {

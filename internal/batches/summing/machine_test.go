@@ -18,6 +18,7 @@ import (
 func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 	for seed := range testkit.Scale[uint64](16, 2000) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			repeats := seed%2 == 0
 			n := newNetwork(t, seed, 2+int(seed/2%4), repeats)
 			switch {

@@ -101,6 +101,7 @@ func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
 			n := auditedNetwork(t, seed, 2+int(seed/3%4), method)
 			wrong := n.peers[1]
@@ -122,6 +123,7 @@ func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 func TestNoFaultHidesTheSumsOfAWrongTrainerOrHoldsUpAVote(t *testing.T) {
 	for seed := range testkit.Scale[uint64](12, 240) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
 			n := auditedNetwork(t, seed, 3+int(seed/3%3), method)
 			if seed%2 == 1 {
