@@ -7,7 +7,6 @@ import pytest
 from launched import alone, launch
 
 pytestmark = pytest.mark.slow
-LOOPS = ["trainer", *(pytest.param(loop, marks=pytest.mark.long) for loop in ("declared", "accumulate", "plain"))]
 LONG_LOOPS = [pytest.param(loop, marks=pytest.mark.long) for loop in ("trainer", "declared", "accumulate", "plain")]
 
 
@@ -83,7 +82,7 @@ def test_a_device_that_begins_to_fail_is_named_with_its_steps(tmp_path, loop):
         assert_lone_weights(tmp_path, loop)
 
 
-@pytest.mark.parametrize("loop", LOOPS)
+@pytest.mark.parametrize("loop", LONG_LOOPS)
 def test_the_run_has_the_first_hosts_weights_and_no_loss_scale(tmp_path, loop):
     output = run(tmp_path, loop, "peer-2:weights peer-2:scaler")
     (line,) = warnings(output)

@@ -21,11 +21,11 @@ def flags(words, more=""):
     "words",
     [
         "sum accumulates workers",
-        "ranks",
         *(
             pytest.param(words, marks=pytest.mark.long)
             for words in (
                 "",
+                "ranks",
                 "accelerate",
                 "accelerate sum",
                 "fabric",

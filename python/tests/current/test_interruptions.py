@@ -178,7 +178,9 @@ def seeds():
 
 
 @pytest.mark.parametrize("seed", seeds())
-@pytest.mark.parametrize("loop", ["trainer", "lightning", "loop"])
+@pytest.mark.parametrize(
+    "loop", [*(pytest.param(each, marks=pytest.mark.long) for each in ("trainer", "lightning")), "loop"]
+)
 def test_any_features_and_faults(tmp_path, loop, seed):
     draw = random.Random(f"{loop} {seed}")
     features = [name for name in FEATURES if draw.random() < 0.6]

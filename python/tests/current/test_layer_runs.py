@@ -25,6 +25,7 @@ def assert_lone(folder, command, peers=2, tolerance=1e-5):
         assert peer["losses"] == pytest.approx(expected["losses"], abs=tolerance)
 
 
+@pytest.mark.long
 def test_a_peer_with_a_limit_runs_out_of_memory_beside_a_whole_one(llama, tmp_path):
     flags = f"--peers=2 --memory=peer-2={layered.limit_for(llama, 2)}B {SHARED}"
     output = launch(tmp_path, f"adapter.py {llama} short", flags)
