@@ -72,7 +72,8 @@ if "deepspeed" in WORDS:
     import_module("deepspeed.comm.torch").build_shm_op = lambda: None
     PartialState._prepare_backend = lambda *_, **__: ("gloo", DistributedType.MULTI_CPU)
     options["use_cpu"] = False
-    config = {"zero_optimization": {"stage": 1 if "zero1" in WORDS else 2, "reduce_bucket_size": 1000}}
+    # One bucket holds the gradient. With more, the collectives of two ranks may cost more time than their rows save.
+    config = {"zero_optimization": {"stage": 1 if "zero1" in WORDS else 2, "reduce_bucket_size": 4000}}
     config["gradient_clipping"] = 1.0
     config |= dict.fromkeys(["train_micro_batch_size_per_gpu", "gradient_accumulation_steps"], "auto")
     if "by-accelerate" in WORDS:
