@@ -47,7 +47,8 @@ func (m *Machine) nextBatch(members []*link) (_ stepcost.Batch, known bool) {
 	} else if m.self.Sizes != nil {
 		return b, false
 	}
-	return b, m.self.Last != nil || !m.awaitsRates(members) || m.passed(m.round.agenda.opened.Add(patience))
+	// A peer sends its fillers only once its trainer has begun, which may be long after the leader's.
+	return b, m.self.Last != nil || !m.awaitsRates(members) || m.passed(m.round.agenda.joinedAt.Add(patience))
 }
 
 // divide makes the first division of a round, and chooses its code.

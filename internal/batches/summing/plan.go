@@ -12,7 +12,9 @@ import (
 // results that cover the batch exactly once become the terms.
 type agenda struct {
 	opened      protocol.Time
-	unit        int // these five are as in a Plan
+	mostMembers int
+	joinedAt    protocol.Time // when it first had mostMembers
+	unit        int           // these five are as in a Plan
 	order       []int
 	bits        gradient.Bits
 	exempt      []ID
@@ -66,6 +68,10 @@ func (m *Machine) plan(members []*link) *Plan {
 		m.round.agenda = m.newAgenda(members)
 	}
 	a, parts := m.round.agenda, m.self.Offer.Parts()
+	if len(members) > a.mostMembers {
+		a.mostMembers = len(members)
+		a.joinedAt = m.now
+	}
 	s := m.survey(members)
 	best := cover(s.finished)
 	switch {
