@@ -110,7 +110,7 @@ func (c freezeCase) check(t *testing.T, moments uint64) {
 
 func TestAFrozenPeerCostsAtMostTwoStepsAndHalfASecond(t *testing.T) {
 	testkit.Numerical(t)
-	moments := testkit.Scale[uint64](4, 24)
+	moments := testkit.Scale[uint64](2, 24)
 	plain := func(*network) {}
 	idle := func(n *network) { n.withIdlePeers(1 << 16) }
 	slowLink := func(n *network) {

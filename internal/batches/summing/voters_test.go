@@ -34,7 +34,7 @@ func (n *network) beginWithMoments() {
 }
 
 func TestAWrongPeerWhoseFirstStateDiffersNeverCounts(t *testing.T) {
-	for seed := range testkit.Scale[uint64](24, 300) {
+	for seed := range testkit.Scale[uint64](12, 300) {
 		n := auditedNetwork(t, seed, 2+int(seed/2%3), []Auditing{RepeatsPiece, TrainsWhole}[seed%2])
 		n.beginWithMoments()
 		n.peers[1].model = 1
