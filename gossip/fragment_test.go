@@ -204,6 +204,7 @@ func TestNoStateWithFragments(t *testing.T) {
 
 // The flood limit delays fragments only if the receiver has not requested them.
 func TestOnlyUnrequestedFragmentsAreLimited(t *testing.T) {
+	testkit.Slow(t)
 	inStar(t, 2, 0, func(t *testing.T, a *testPeer, others []*testPeer) {
 		b, seq := others[0], uint64(0)
 		open := &b.mesh.link(a.key.id).current().requests

@@ -111,7 +111,7 @@ func TestTheSchemaDoesNotDependOnTheOrderInWhichSitesStart(t *testing.T) {
 
 // Whenever a site with a lower ID arrives, it takes part or adopts the schema.
 func TestNoSecondSchemaIsFixed(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	a, b, c := sheet(t, 0, 100), sheet(t, 1, 100), sheet(t, 2, 100)
 	for from := range 30 {
 		all := []*simulated{newSite("b", b, 0), newSite("c", c, 0), newSite("a", a, 0)}
@@ -177,7 +177,7 @@ func TestASiteWithTooFewRowsDoesNotCount(t *testing.T) {
 }
 
 func TestMessagesHaveLimits(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	with := func(summary string) string {
 		return fmt.Sprintf(`{"sites":[{"peer":"b","name":"b","beat":1,"digest":%q,"summary":%s}]}`,
 			hash([]byte(summary)), summary)

@@ -58,7 +58,8 @@ def test_a_wrong_host_that_begins_first_never_counts(tmp_path):
     assert_lone_weights(tmp_path, "plain")
 
 
-@pytest.mark.parametrize("loop", ["plain", LONG_LOOPS[1]])
+@pytest.mark.long
+@pytest.mark.parametrize("loop", ["plain", "declared"])
 def test_a_wrong_host_with_moments_from_its_first_step_never_counts(tmp_path, loop):
     output = run(tmp_path, loop, "momentum peer-2:tanh")
     assert method(output).startswith("suspect: peer-2 failed the audits, but has spoiled no step"), output

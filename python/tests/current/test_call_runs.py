@@ -50,6 +50,7 @@ def test_such_a_loop_averages_in_a_run_that_shares_no_batches(tmp_path):
     assert first["weights"] == second["weights"] and first["losses"][0] != second["losses"][0]
 
 
+@pytest.mark.long
 def test_three_unequal_peers_lose_no_sample_with_a_killed_one(tmp_path):
     output = launch(tmp_path, "calls.py accumulation paced dies", f"--peers=3 {SHARED}")
     expected = alone(tmp_path, "calls.py accumulation")
