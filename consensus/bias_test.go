@@ -41,7 +41,7 @@ func runSkewedWithout(t *testing.T, o Options, factor float64, until Time, omitt
 
 // Under late skip, a slow peer's data are underweighted unless participation corrects for it.
 func TestParticipationRestoresTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	full, _ := runSkewed(t, Options{Recipe: "dpsgd"}, 4, 3_000_000)
 	skip, _ := runSkewed(t, Options{Recipe: "dybw"}, 4, 2_000_000)
 	corrected, _ := runSkewed(t, Options{Recipe: "dybw", Participation: true}, 4, 2_000_000)
@@ -58,7 +58,7 @@ func TestParticipationRestoresTheOptimum(t *testing.T) {
 
 // Mixing every neighbour's latest estimate keeps a slow peer's data in the model; mix fresh does not.
 func TestLatestKeepsTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, o := range []Options{{Recipe: "quorum", Weights: Constant}, {Recipe: "pulse"}} {
 		if got, _ := runSkewed(t, o, 4, 2_000_000); math.Abs(got-1) > 0.25 {
 			t.Errorf("%s: %.3f, want 1", o.Recipe, got)
@@ -112,7 +112,7 @@ func biasOfRefused(t *testing.T, o Options, factor float64) float64 {
 
 // Combinations that Compose refuses or warns about do fail. The tests of recipes and robust rules cover the others.
 func TestKnownBadOptionsFail(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	matching := topology.ScheduleSpec{Kind: "matching"}
 	// Peers in different rounds wait for different partners.
 	if off := biasOfRefused(t, Options{Recipe: "quorum", Schedule: matching}, 1); off < 0.5 {

@@ -110,7 +110,7 @@ func TestFramesAreSmall(t *testing.T) {
 
 // Every codec converges as well as dense estimates with the same gamma, so only the smaller gamma has a cost.
 func TestCodecsReachTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	const until, rate = 400_000, 0.02
 	for _, c := range []vec.Codec{
 		{Kind: vec.BF16},

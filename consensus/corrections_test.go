@@ -156,7 +156,7 @@ func crashAndRevive(t *testing.T, o Options, revive func(c Config, s State) (*Ma
 
 // A peer that restarts from an old checkpoint, or without one, causes no permanent bias.
 func TestCorrectionsAfterARestart(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, o := range []Options{
 		{Recipe: "d2"},
 		{Recipe: "gt", LocalSteps: 2},
@@ -189,7 +189,7 @@ func TestCorrectionsAfterARestart(t *testing.T) {
 // The refused combinations do fail: d2 diverges under a schedule, asynchronous trackers miss their partners, and
 // robust rules and gamma break conserved sums.
 func TestRefusedCorrectionsFail(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	matching := topology.ScheduleSpec{Kind: "matching"}
 	for _, c := range []struct {
 		o      Options

@@ -37,7 +37,7 @@ func TestChocoMatchesDenseEstimates(t *testing.T) {
 
 // Top-k of the estimates themselves never transmits the smaller values.
 func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	settle := func(dropFeedback bool) float64 {
 		p := newQuadratic(t, Options{Recipe: "choco"}, 0.02)
 		if dropFeedback {

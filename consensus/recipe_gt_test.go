@@ -10,7 +10,7 @@ import (
 
 // As in VRL-SGD and K-GT, local steps cause no drift, unlike under dpsgd.
 func TestTrackingRemovesTheDriftOfLocalSteps(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, steps := range []int{1, 4, 16} {
 		checkExact(t, Options{Recipe: "gt", LocalSteps: steps}, 1, 1e-3)
 	}
@@ -22,7 +22,7 @@ func TestTrackingRemovesTheDriftOfLocalSteps(t *testing.T) {
 
 // As in R-FAST, the result is exact with a straggler and with a fifth of the estimates lost.
 func TestRunningSumsAreExact(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	sums := Options{Recipe: "gt", RunningSums: true}
 	for _, factor := range []float64{1, 4, 10} {
 		checkExact(t, sums, factor, 1e-4)

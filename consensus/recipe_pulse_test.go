@@ -124,7 +124,7 @@ func TestPulsesKeepTheBeat(t *testing.T) {
 
 // Expensive mixing must not starve the training of very slow peers.
 func TestPulseDoesNotStarve(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, factor := range []float64{10, 30, 60} {
 		for _, cost := range []Duration{20, 100, 600} { // per 1000 of the peer's step time
 			w := slowNetwork(t, Options{Recipe: "pulse"}, factor)

@@ -50,7 +50,7 @@ func first(x []float32) float64 {
 
 // Neither a straggler nor lost messages bias the result. Mass accumulates at the slow peer and weights its updates.
 func TestPushSumKeepsTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, o := range []Options{{Recipe: "sgp"}, {Recipe: "sgp", Overlap: 2}} {
 		for _, factor := range []float64{1, 4} {
 			if got, _ := runSkewed(t, o, factor, 3_000_000); math.Abs(got-1) > 0.03 {
@@ -77,7 +77,7 @@ func TestPushSumKeepsTheOptimum(t *testing.T) {
 
 // With the paper's constant step, one of six peers that is four times slower counts 1/21 instead of 1/6.
 func TestPushSumWithAConstantStepIsBiased(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	warned := compose(t, Options{Recipe: "sgp", RateCap: 1})
 	if len(warned.Warnings) != 1 || !strings.HasPrefix(warned.Warnings[0].ID, "W010") {
 		t.Errorf("rate_cap 1: %v", warned.Warnings)

@@ -86,7 +86,7 @@ func robustQuorum(rule Robust, attackers int) Options {
 // If only the fastest neighbours are mixed, both attackers are among them. A quorum of three tolerates one and fails;
 // a quorum of five tolerates both.
 func TestSmallQuorumFailsAgainstFastAttackers(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, rule := range []Robust{Trim, NNA} { // clip limits 2b inputs and would not fail
 		three := newAttacked(t, robustQuorum(rule, 1)).onlyFresh(3).honestError()
 		five := newAttacked(t, robustQuorum(rule, 2)).onlyFresh(5).honestError()

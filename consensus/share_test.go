@@ -50,7 +50,7 @@ func TestDividedWorkEqualisesBlockTimes(t *testing.T) {
 
 // An update is weighted by its batch size, so a straggler causes no bias.
 func TestDividedWorkKeepsTheOptimum(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, recipe := range []string{"dpsgd", "quorum", "pulse", "d2", "sgp", "swift", "choco"} {
 		got, _ := runSkewed(t, Options{Recipe: recipe, Share: BySpeed}, 4, 1_000_000)
 		t.Logf("%s: %.3f", recipe, got)

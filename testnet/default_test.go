@@ -148,7 +148,7 @@ func TestTheDefaultIsNeverTheSlowChoice(t *testing.T) {
 // A peer with a very slow downlink drifts away by training, which is no reason to suspect it. An attacker with a slow
 // downlink is still reported.
 func TestALaggingLinkMakesNoSuspect(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	const manifest = `version: 1
 name: lagging
 seed: 1

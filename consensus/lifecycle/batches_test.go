@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/vec"
 )
@@ -195,6 +196,7 @@ func TestSharedSGDEqualsTheLoneRun(t *testing.T) {
 }
 
 func TestPortionsFollowSpeeds(t *testing.T) {
+	testkit.Study(t)
 	for _, c := range []struct {
 		micro  int
 		speeds []float64
@@ -375,6 +377,7 @@ func TestAPeerMayHaveSmallerMicroBatches(t *testing.T) {
 }
 
 func TestOnePeerMoreThanMicroBatchesCostsNoSpeed(t *testing.T) {
+	testkit.Study(t)
 	bothRecipes(t, func(t *testing.T, recipe string) {
 		r := newSharedRun(t, recipe, 4, equal(5))
 		if sooner := r.finish(); sooner < 3.7 || r.divisions["p0"].Peers != 4 {
@@ -417,6 +420,7 @@ func TestSharingResumesWhenTheLinksHaveRecovered(t *testing.T) {
 }
 
 func TestTheLinksDecideWhetherALargerModelIsShared(t *testing.T) {
+	testkit.Study(t)
 	const size = 1 << 16
 	for gradientsPerStep, want := range map[float64]string{30: "", 2: "not much shorter", 0.005: "link is too slow"} {
 		r := newSharedRun(t, "trickle", 8, equal(2), func(r *run) {

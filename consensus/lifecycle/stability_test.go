@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -30,6 +31,7 @@ func (s silent) Step(x []float32) (float32, error) {
 }
 
 func TestARateNearItsLimitGetsNoGainUntilItFalls(t *testing.T) {
+	testkit.Study(t)
 	for _, recipe := range gaining {
 		r := newRun(t, recipe, 1000, equal(4), func(r *run) {
 			for i, b := range r.bowls {
@@ -138,6 +140,7 @@ func atLimit(r *run) {
 
 // Peers that do not wait enlarge their updates by about a third, which this rate does not tolerate.
 func TestPeersAtTheLimitOfStabilityEndBelowTheLoneLoss(t *testing.T) {
+	testkit.Study(t)
 	lone := newRun(t, "auto", 400, equal(1), atLimit)
 	lone.finish()
 	for _, speeds := range [][]float64{equal(2), equal(8), {1, 0.97, 0.94, 0.9}} {
@@ -184,6 +187,7 @@ func TestAScriptThatDivergesAtAnyRateStillStops(t *testing.T) {
 
 // No wait brings these peers into step, so each mix undoes a part of their progress.
 func TestLateEstimatesDoNotUpsetARateAtItsLimit(t *testing.T) {
+	testkit.Study(t)
 	lone := newRun(t, "auto", 400, equal(1), atLimit)
 	lone.finish()
 	for _, peers := range []int{2, 8} {

@@ -39,6 +39,7 @@ func finalMean(r *run) (mean float64) {
 
 // The optimum is the mean of the centres by samples. With equal weights it would be 2 or more.
 func TestEverySampleCountsEquallyAtAnySpeed(t *testing.T) {
+	testkit.Study(t)
 	samples, centres := []uint64{7000, 2000, 600, 300, 100}, []float32{0, 1, 2, 3, 8}
 	const want = (2000*1 + 600*2 + 300*3 + 100*8) / 10000.0
 	for i, c := range []struct {
@@ -70,7 +71,7 @@ func TestEverySampleCountsEquallyAtAnySpeed(t *testing.T) {
 
 // At this rate a few steps reach a peer's own optimum, so an enlarged update overshoots it.
 func TestEnlargedUpdatesAreStableOnAnyGraph(t *testing.T) {
-	t.Parallel()
+	testkit.Study(t)
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		peers, graph := 3+random.IntN(6), []string{"full", "ring", "star"}[random.IntN(3)]

@@ -122,7 +122,7 @@ func TestTitleNamesALimitedDownlink(t *testing.T) {
 }
 
 func TestRemediesHaveTheStatedEffect(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	before := grown(t, "peers.defaults.link.up=0.2Mbit/s")
 	words := strings.Join(before.Runs[0].Words, "\n")
 	var sending, lean string

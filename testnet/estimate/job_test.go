@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func equalMachines(n int, step, mbit float64) []Machine {
@@ -49,6 +51,7 @@ func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 }
 
 func TestAForecastNeverFavoursSlowerLinksNorExceedsTheCombinedSpeed(t *testing.T) {
+	testkit.Study(t)
 	for _, params := range []int{1, 1e5, 5e6, 2e9} {
 		for _, n := range []int{2, 5, 64} {
 			last := 0.0

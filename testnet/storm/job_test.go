@@ -27,7 +27,7 @@ func TestJobsEndWithOneGoodModel(t *testing.T) {
 }
 
 func TestJobsThatHaveFailed(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for root, cause := range map[uint64]string{
 		115:  "the moving average of a hung peer entered the final average",
 		178:  "a late answer added progress twice",

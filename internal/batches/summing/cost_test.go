@@ -78,7 +78,7 @@ func TestTheCodeFollowsTheLink(t *testing.T) {
 }
 
 func TestAPeerWithASlowLinkSendsLess(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for rate, want := range map[float64]float64{1.5e7: 1, 4e6: 0} { // in gradients; an equal slice would make that 4/3
 		n := newNetwork(t, 1, 3, true)
 		n.setLinks(1<<19, rate, 1e9)
@@ -106,7 +106,7 @@ func (n *network) withIdlePeers(coded int) {
 }
 
 func TestIdlePeersRelieveTheLinksOfTheOthers(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	n := newNetwork(t, 1, 6, true)
 	n.withIdlePeers(1 << 18)
 	step := n.duration() / testSteps
