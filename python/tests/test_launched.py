@@ -32,6 +32,7 @@ def test_a_loop_without_edits_is_told_which_lines_to_change(tmp_path):
     assert "ended without joining" in launch(tmp_path, "loop.py", "--peers=1 --fresh --no-attach", code=6)
 
 
+@pytest.mark.long
 def test_a_script_that_joins_later_is_not_stopped_and_has_its_own_sitecustomize(tmp_path):
     (tmp_path / "sitecustomize.py").write_text("import sys; sys.customized = True")
     (tmp_path / "later.py").write_text(JOIN)

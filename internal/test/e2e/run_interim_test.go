@@ -95,7 +95,7 @@ func TestRunReturnsFilesFromAStopAndAFailureAndThenResumes(t *testing.T) {
 
 // The script joins through its edits, so --loss changes only what the launcher does.
 func TestRunWithLossGivesTheNextRunTheScriptsCheckpoint(t *testing.T) {
-	testkit.Process(t)
+	testkit.Long(t)
 	w := newQuickWorkplace(t, `runs = open("last.pt").read().strip() if os.path.exists("last.pt") else ""
 def each(mesh, step):
     save("last.pt", (runs + sys.argv[1]).ljust(20000))

@@ -93,6 +93,7 @@ def test_a_run_that_shares_no_batches_names_the_edits(tmp_path):
     assert "needs peers that share batches" in output and "starling.wrap(optimizer, model)" in output, output
 
 
+@pytest.mark.long
 def test_a_run_that_has_failed_is_known_not_to_resume(tmp_path):
     output = launch(tmp_path, "calls.py classes fails", "--peers=1", code=6)
     assert "repeat the command with --fresh" in output and "resumes from it" not in output, output

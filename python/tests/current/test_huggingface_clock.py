@@ -145,6 +145,7 @@ def test_a_late_peer_continues_the_schedule_and_ends_with_the_other(tmp_path):
 
 
 @pytest.mark.parametrize("last_is_best", [False, True])
+@pytest.mark.long
 def test_a_best_model_of_one_peer_is_announced(tmp_path, caplog, last_is_best):
     def script(pace):
         class Pace(TrainerCallback):

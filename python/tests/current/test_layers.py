@@ -44,9 +44,9 @@ def both(path, folder, script, resident=1, **options):
     [
         ("llama", {}, None),
         ("llama", {"dtype": torch.bfloat16}, {"use_reentrant": False}),
-        ("llama", {"bits": "4"}, None),
+        pytest.param("llama", {"bits": "4"}, None, marks=pytest.mark.long),
         ("llama", {"bits": "4 double", "dtype": torch.bfloat16}, {"use_reentrant": True}),
-        ("llama", {"bits": "8"}, {"use_reentrant": False}),
+        pytest.param("llama", {"bits": "8"}, {"use_reentrant": False}, marks=pytest.mark.long),
         ("gpt2", {"device_map": "auto"}, None),
         ("mixtral", {}, None),
     ],

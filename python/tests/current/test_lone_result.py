@@ -99,6 +99,7 @@ def with_all_optimizers(pace=lambda: None, order=(0, 1, 2, 3)):
 
 
 @pytest.mark.parametrize("recipe", ["auto", "trickle"])
+@pytest.mark.long
 def test_each_optimizer_also_at_a_joining_peer(tmp_path, recipe):
     (first, _), (second, steps) = joined(tmp_path, with_all_optimizers, recipe)
     lone, reordered = with_all_optimizers()[0], with_all_optimizers(order=(3, 1, 0, 2))[0]
@@ -245,7 +246,9 @@ def test_each_loop(tmp_path, loop):
         assert trained < rows
 
 
-@pytest.mark.parametrize("loop", [nested, accelerated, fit, by_trainer])
+@pytest.mark.parametrize(
+    "loop", [by_trainer, *(pytest.param(loop, marks=pytest.mark.long) for loop in (nested, accelerated, fit))]
+)
 def test_each_loop_with_a_joining_peer(tmp_path, loop):
     peers = joined(tmp_path, partial(run, loop, epochs=6))
     lone, rows = run(loop, epochs=6)
@@ -310,7 +313,7 @@ def test_a_slow_link_gets_fewer_bits_unless_sums_must_be_exact(tmp_path, bits, k
     assert "time       a trained" in log
 
 
-@pytest.mark.parametrize("failing", [(), (1,), (0, 1)])
+@pytest.mark.parametrize("failing", [(1,), *(pytest.param(f, marks=pytest.mark.long) for f in ((), (0, 1)))])
 def test_no_row_is_lost_wherever_a_trial_fails(tmp_path, failing):
     def script(index):
         def loss(logits, labels, _):

@@ -45,7 +45,7 @@ def with_lightning(peer):
     return model.seen
 
 
-@pytest.mark.parametrize("script", [with_trainer, with_lightning])
+@pytest.mark.parametrize("script", [with_trainer, pytest.param(with_lightning, marks=pytest.mark.long)])
 def test_every_sample_is_trained(tmp_path, script):
     fast, slow = together(tmp_path, script)
     assert len({*fast, *slow}) == len(ROWS) > len(fast)

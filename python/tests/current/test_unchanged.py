@@ -109,6 +109,7 @@ def test_the_next_peer_publishes_when_the_speaker_dies(tmp_path):
     assert b"final-model" in logged
 
 
+@pytest.mark.long
 def test_a_stopped_run_publishes_no_model(tmp_path):
     assert publish(tmp_path, "stops", code=1) == []
     assert (tmp_path / "author").read_text() in ("peer-1 False", "peer-2 False")
