@@ -42,7 +42,6 @@ type network struct {
 	notices     []Notice
 
 	awaited     *trigger
-	statuses    int // that were sent
 	repetitions int // of a status that has not changed
 }
 
@@ -302,27 +301,13 @@ func (n *network) stepNow(p *testPeer, ev Event) {
 
 func newBytes(size int) []byte { return make([]byte, size) }
 
-// encodesEvery is the interval of the statuses that are encoded. The JSON of all would take a third of the tests' time.
-const encodesEvery = 7
-
-// decode returns a message as its receiver reads it, and requires that to be valid.
-func (n *network) decode(m Message) Message {
-	if _, isStatus := m.(Status); isStatus {
-		if n.statuses++; n.statuses%encodesEvery != 0 && m.valid() {
-			return m
-		}
-	}
+func (n *network) send(p, q *testPeer, m Message) {
 	var encoded bytes.Buffer
 	_ = Write(&encoded, m) // Read fails too
 	decoded, err := Read(&encoded, newBytes)
 	if err != nil {
 		n.t.Fatalf("%+v: %v", m, err)
 	}
-	return decoded
-}
-
-func (n *network) send(p, q *testPeer, m Message) {
-	decoded := n.decode(m)
 	ends := [2]*testPeer{p, q}
 	if l := n.pipes[ends]; l != nil {
 		if status, ok := m.(Status); ok {
