@@ -111,7 +111,8 @@ func TestTheSchemaDoesNotDependOnTheOrderInWhichSitesStart(t *testing.T) {
 
 // Whenever a site with a lower ID arrives, it takes part or adopts the schema.
 func TestNoSecondSchemaIsFixed(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Slow(t)
+	t.Parallel()
 	a, b, c := sheet(t, 0, 100), sheet(t, 1, 100), sheet(t, 2, 100)
 	for from := range 30 {
 		all := []*simulated{newSite("b", b, 0), newSite("c", c, 0), newSite("a", a, 0)}
@@ -177,7 +178,8 @@ func TestASiteWithTooFewRowsDoesNotCount(t *testing.T) {
 }
 
 func TestMessagesHaveLimits(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Slow(t)
+	t.Parallel()
 	with := func(summary string) string {
 		return fmt.Sprintf(`{"sites":[{"peer":"b","name":"b","beat":1,"digest":%q,"summary":%s}]}`,
 			hash([]byte(summary)), summary)
