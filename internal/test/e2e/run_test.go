@@ -398,7 +398,7 @@ func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {
 }
 
 func TestRunComparesOnePeerWithAll(t *testing.T) {
-	testkit.Long(t)
+	testkit.Process(t)
 	w := newWorkplace(t)
 	w.train("--peers 1 --compare").finish(2, "needs at least two peers")
 	w.train("--peers 2 --compare --detach").finish(2, "leave out --detach")

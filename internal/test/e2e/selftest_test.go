@@ -73,7 +73,7 @@ func TestSelftestSaysWhatIsMissing(t *testing.T) {
 }
 
 func TestSelftestUsesThePythonWithPyTorch(t *testing.T) {
-	testkit.Long(t)
+	testkit.Process(t)
 	t.Parallel()
 	const complete = `[ "$1" = -c ] && echo nothing && exit; echo "$PYTHONPATH $3"; exit `
 	for ending, want := range map[string]int{"0": exitOK, "2": exitUsage, "4": exitExpectation, "9": exitFailed} {
