@@ -4,7 +4,7 @@ It installs each tool into an environment of its own, and runs it with a tiny mo
 run's settings. Each process has one thread, and no step is paced. A job fails unless each peer computes at most 55 % of
 the lone run's rows, the held-out loss is about the lone one, and the lone run's files come back. Two jobs are
 no faster with shared batches, so their peers may train alone. Their rows are counted in a further run, which has
-train.batches=shared.
+train.batches=shared. In every run the peers must share some batches, and may stop only because of the time of a step.
 
 With --speed, it lengthens each job until it trains for two minutes alone, and times that alone, on two peers and under
 torchrun. That takes about three hours. Leave the machine idle.
@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import argparse
 import math
+import re
 import sys
 from pathlib import Path
 from statistics import fmean
@@ -27,6 +28,10 @@ from benchmarks.tools.runs import Result, measure, prepare
 
 MIN_SECONDS = 120  # of a lone training whose speed counts
 AIM_SECONDS = 140  # which leaves room for the variation between runs
+
+# The launcher's lines that report a divided batch, and whole batches for another reason than the time of a step.
+DIVISION = re.compile("2 peers divide|each of 2 peers takes")
+OBSTACLE = re.compile("each peer takes whole batches: (?!a shared step )")
 
 
 def result(name: str, arm: str, length: int, repetition: int, options: argparse.Namespace) -> Result:
@@ -45,7 +50,10 @@ def result(name: str, arm: str, length: int, repetition: int, options: argparse.
 
 def faults(job: Job, alone: Result, shared: Result, *, must_divide: bool) -> list[str]:
     other_files = sorted({*alone.files} ^ {*shared.files})
+    obstacles = [line for line in shared.batches if OBSTACLE.match(line)]
     checks = {
+        "the peers have not shared a batch": not any(DIVISION.match(line) for line in shared.batches),
+        f"the peers have stopped sharing: {obstacles}": bool(obstacles),
         "a peer has computed too many rows": must_divide and max(shared.rows) > job.max_share * sum(alone.rows),
         "the loss is too high": not shared.loss <= job.max_loss * alone.loss,
         f"these files differ: {other_files}": bool(other_files) or not alone.files,

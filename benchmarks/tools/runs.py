@@ -30,6 +30,7 @@ class Result(NamedTuple):
     loss: float
     files: list[str]
     method: str
+    batches: list[str]  # the launcher's lines on how the peers take their batches
 
 
 def run(command: str, environment: Environment, folder: Path, log: Path, counts: Path | None = None) -> str:
@@ -82,4 +83,5 @@ def measure(job: Job, command: str, folder: Path) -> Result:
     scorer = environments.TRL if job.score.startswith(TEXT) else job.environment
     loss = float(run(job.score, scorer, folder, folder.with_suffix(".score")).split()[-1])
     method = "".join(re.findall(r"(?m)^method +(\w+)", output))
-    return Result(seconds, max(times) - min(times), list(rows.values()), loss, written, method)
+    batches = re.findall(r"(?m)^batches +(.*)", output)
+    return Result(seconds, max(times) - min(times), list(rows.values()), loss, written, method, batches)
