@@ -72,8 +72,8 @@ func divide(b Batch, unit int, trainers []Trainer) Division {
 		d.Portions = append(d.Portions, trainers[i].portion(b, trainers[i].RangeLoad(b, p.First*unit, p.Count*unit)))
 	}
 	if b.Sizes == nil {
-		if last, ok := lastDivision(b, unit, trainers); ok && last.Compute() <= d.Compute().Times(keepMargin) {
-			return last
+		if steady, ok := steadyDivision(b, unit, trainers); ok && steady.Compute() <= d.Compute().Times(keepMargin) {
+			return steady
 		}
 		return d
 	}
@@ -91,6 +91,21 @@ func divide(b Batch, unit int, trainers []Trainer) Division {
 // keepMargin is the factor by which a new division must shorten a step. A loader's workers have collated the next
 // batches for the last one, and the noise in the times would otherwise move a row in most steps.
 const keepMargin = 1.05
+
+// steadyDivision returns the last division, or equal portions if those are now shorter. Equal trainers would otherwise
+// keep for the whole run what the noise in their first times has given them.
+func steadyDivision(b Batch, unit int, trainers []Trainer) (_ Division, ok bool) {
+	last, ok := lastDivision(b, unit, trainers)
+	equal := Division{Unit: unit, Portions: make([]Portion, len(trainers))}
+	for i := range trainers {
+		equal.Portions[i].Count = (b.Parts/unit + i) / len(trainers) * unit
+	}
+	equal.retime(b, func(i int) Trainer { return trainers[i] })
+	if equal.Compute() < last.Compute() {
+		return equal, ok
+	}
+	return last, ok
+}
 
 // lastDivision returns the division of the last step at the present speeds, if that has covered the batch.
 func lastDivision(b Batch, unit int, trainers []Trainer) (_ Division, ok bool) {

@@ -78,7 +78,10 @@ func TestTrainersKeepTheirRowsUnlessOthersAreClearlyQuicker(t *testing.T) {
 	}{
 		{1.06, [2]int{50, 50}, [2]int{50, 50}},
 		{1.5, [2]int{50, 50}, [2]int{40, 60}},
-		{1, [2]int{49, 51}, [2]int{49, 51}},
+		{1.5, [2]int{41, 59}, [2]int{41, 59}},
+		{1.06, [2]int{48, 52}, [2]int{48, 52}},
+		{1.02, [2]int{48, 52}, [2]int{50, 50}}, // equal portions need no margin
+		{1, [2]int{49, 51}, [2]int{50, 50}},
 		{1, [2]int{49, 49}, [2]int{50, 50}}, // a third has left
 		{1, [2]int{100, 0}, [2]int{50, 50}},
 	} {
