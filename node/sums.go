@@ -77,7 +77,7 @@ func (l *loop) updateSums() {
 		return
 	}
 	s := l.machine.Sharing(nil)
-	view := summing.View{Peers: s.Peers, Training: s.Training, Obstacle: s.Obstacle}
+	view := summing.View{Peers: s.Peers, Training: s.Training, Obstacle: s.Obstacle, Total: s.Total}
 	view.Speaks = l.speaker != nil && l.speaker.Speaks()
 	linked := len(view.Peers)
 	view.Peers = slices.DeleteFunc(view.Peers, func(peer consensus.Peer) bool { return l.withoutSums[peer] })

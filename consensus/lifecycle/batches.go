@@ -27,11 +27,13 @@ type Sharing struct {
 	Peers    []consensus.Peer // the neighbours that train the same model, by name
 	Training bool             // the peer has that model, and has not begun to end
 	Obstacle string           // why it cannot share batches, and what would help
+	Total    uint64           // the position at which the run ends; 0: unknown
 }
 
 // Sharing returns the current Sharing, with its peers in the memory of a buffer. The run must have a clock.
 func (m *Machine) Sharing(buffer []consensus.Peer) Sharing {
 	s := Sharing{Peers: buffer[:0], Training: m.ending == nil && !m.halted && m.Phase() != Joining}
+	s.Total = m.job.Total()
 	for peer := range m.job.Neighbours {
 		s.Peers = append(s.Peers, peer)
 	}

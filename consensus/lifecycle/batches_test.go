@@ -1,6 +1,7 @@
 package lifecycle_test
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -86,6 +87,7 @@ type sharedRun struct {
 	micro     int
 	trained   map[[2]int]int
 	divisions map[consensus.Peer]protocol.Division // of the latest block
+	obstacle  string                               // the first of any block
 }
 
 func newSharedRun(t *testing.T, recipe string, micro int, speeds []float64, change ...func(*run)) *sharedRun {
@@ -102,6 +104,7 @@ func newSharedRun(t *testing.T, recipe string, micro int, speeds []float64, chan
 			observe(at, self, ev, effects)
 			if _, ok := ev.(consensus.Trained); ok {
 				s.divisions[self] = r.Division(self)
+				s.obstacle = cmp.Or(s.obstacle, s.divisions[self].Obstacle)
 			}
 		}
 	}
@@ -401,12 +404,7 @@ func TestPeersShareAgainWhenTheOneWithASlowLinkHasLeft(t *testing.T) {
 
 func TestSharingResumesWhenTheLinksHaveRecovered(t *testing.T) {
 	bothRecipes(t, func(t *testing.T, recipe string) {
-		r := newSharedRun(t, recipe, 8, equal(2), withLatency(stepTime), func(r *run) {
-			for i := range r.config.Peers {
-				r.config.Peers[i].Limits.Steps = 3 * sharedSteps
-				r.bowls[i].total = 3 * sharedSteps
-			}
-		})
+		r := newSharedRun(t, recipe, 8, equal(2), withLatency(stepTime), withSteps(3*sharedSteps))
 		r.runSteps(40)
 		before := r.divisions["p0"]
 		r.SetLink("p0", sim.Link{})
@@ -417,6 +415,39 @@ func TestSharingResumesWhenTheLinksHaveRecovered(t *testing.T) {
 			t.Errorf("%+v, and then %+v", before, after)
 		}
 	})
+}
+
+func withSteps(total uint64) func(*run) {
+	return func(r *run) {
+		for i := range r.config.Peers {
+			r.config.Peers[i].Limits.Steps = total
+			r.bowls[i].total = float64(total)
+		}
+	}
+}
+
+// A shared step takes 0.8 whole ones here, and the peers expect 0.75 of the gain.
+func TestPeersTurnToTheGainOnlyIfEnoughStepsAreLeft(t *testing.T) {
+	for name, c := range map[string]struct {
+		total  uint64
+		slowAt float64 // the time in whole steps from which the links are slow
+		turns  bool
+	}{
+		"a short run":           {total: 60},
+		"a long run":            {total: 1000, turns: true},
+		"the end of a long run": {total: 1000, slowAt: 480},
+	} {
+		r := newSharedRun(t, "auto", 8, equal(2), withSteps(c.total))
+		r.runSteps(c.slowAt)
+		r.SetLink("p0", sim.Link{Latency: stepTime / 7})
+		r.SetLink("p1", sim.Link{Latency: stepTime / 7})
+		sooner := r.finish()
+		r.requireOneModel()
+		hasTurned := strings.Contains(r.obstacle, "not much shorter")
+		if hasTurned != c.turns || !hasTurned && sooner < 1.2 {
+			t.Errorf("%s: the peers end %.2f times sooner, with the obstacle %q", name, sooner, r.obstacle)
+		}
+	}
 }
 
 func TestTheLinksDecideWhetherALargerModelIsShared(t *testing.T) {

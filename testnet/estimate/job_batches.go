@@ -35,7 +35,7 @@ func (j Job) forecastShared(gain Forecast) Forecast {
 	f.Speedup = fastest / step
 	f.Training = float64(j.Steps) * j.Machines[0].Step / f.Speedup
 	d := protocol.Division{Portion: protocol.Portion{Of: layout.Rows / c.Unit}, Rows: f.Rows, Most: f.Portion}
-	pays, withGain := stepcost.Pays(d, layout.MicroBatches, peers, step/fastest)
+	pays, withGain := stepcost.Pays(d, layout.MicroBatches, peers, step/fastest, uint64(j.Steps))
 	if pays {
 		return f
 	}

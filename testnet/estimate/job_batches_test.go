@@ -34,6 +34,16 @@ func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
 	}
 }
 
+func TestAShortJobSharesBatchesThatALongOneWouldNot(t *testing.T) {
+	machines := slices.Repeat([]Machine{{Step: 0.07}}, 2) // the agents' turns leave a speed-up of 1.27
+	for steps, portion := range map[int]int{60: 2, 10000: 0} {
+		all, err := Job{Params: 1000, Steps: steps, MicroBatches: 4, Machines: machines}.Forecasts([]int{2})
+		if err != nil || all[0].Portion != portion {
+			t.Errorf("%d steps: got %+v (%v)", steps, all, err)
+		}
+	}
+}
+
 func TestExactSumsAndIdlePeersCostLittle(t *testing.T) {
 	speedup := func(peers int, mbit float64) float64 {
 		machines := slices.Repeat([]Machine{{Step: 7.6, Rate: mbit * 1e6 / 8}}, peers)

@@ -59,11 +59,14 @@ func (n *Network) updateView(p *peer) {
 	var buffer [16]consensus.Peer
 	sharing := p.machine.Sharing(buffer[:])
 	view := summing.View{Peers: sharing.Peers, Training: sharing.Training, Obstacle: sharing.Obstacle}
+	view.Total = sharing.Total
 	if p.adversary != nil {
 		view.Obstacle = summing.UnderAttack
 	}
 	if !view.Equal(p.sums.view) {
-		p.sums.view = summing.View{Peers: slices.Clone(view.Peers), Training: view.Training, Obstacle: view.Obstacle}
+		p.sums.view = summing.View{
+			Peers: slices.Clone(view.Peers), Training: view.Training, Obstacle: view.Obstacle, Total: view.Total,
+		}
 		n.stepSums(p, p.sums.view)
 	}
 	n.linkSums(p)

@@ -138,13 +138,22 @@ func (s Step) divideAmong(least float64, unit int) Division {
 	return d
 }
 
-// maxSlowdown bounds the time of a shared step, in whole ones, even if one peer has trained nearly all of it.
-const maxSlowdown = 1.25
+const (
+	// maxSlowdown bounds the time of a shared step, in whole ones, even if one peer has trained nearly all of it.
+	maxSlowdown = 1.25
+	// gainDelay is the number of steps in which the gain saves nothing after the peers have turned to it. Their first
+	// updates are too similar, and they must later average or copy their models.
+	gainDelay = 64
+)
 
-// Pays reports whether a shared step saves more time than the gain would, and what it expects of that. Times are in
-// whole steps of the fastest peer. A batch with too few micro-batches for the peers is small, so the gain saves more.
-func Pays(d protocol.Division, microBatches, peers int, took float64) (pays bool, withGain float64) {
+// Pays reports whether a shared step saves more time than the gain would in the steps that are left, and what it
+// expects of a step with the gain. Times are in whole steps of the fastest peer. A batch with too few micro-batches for
+// the peers is small, so the gain saves more.
+func Pays(d protocol.Division, microBatches, peers int, took float64, left uint64) (pays bool, withGain float64) {
 	isSmall := d.Rows && !shard.Grain{Parts: microBatches}.Occupies(peers)
 	grain, portion := shard.Grain{Parts: d.Of, Rows: isSmall}, float64(d.Most)/float64(d.Of)
-	return took <= maxSlowdown && grain.Pays(took, portion), grain.GainTime(portion)
+	withGain = grain.GainTime(portion)
+	delayed := min(gainDelay/float64(max(left, 1)), 1) // the share of those steps
+	isGainTooLate := took <= withGain+float64(delayed*(1-withGain))
+	return isGainTooLate || took <= maxSlowdown && grain.Pays(took, portion), withGain
 }

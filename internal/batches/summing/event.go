@@ -21,7 +21,8 @@ type View struct {
 	Peers    []protocol.Peer
 	Training bool
 	Obstacle string
-	Speaks   bool // the run needs the files of this peer's script
+	Speaks   bool   // the run needs the files of this peer's script
+	Total    uint64 // the position at which the run ends; 0: unknown
 }
 
 // UnderAttack is the obstacle of a peer that a testnet has made an attacker.
@@ -30,7 +31,7 @@ const UnderAttack = "an attack on estimates needs peers that average them"
 // Equal reports whether two views are the same.
 func (v View) Equal(other View) bool {
 	return v.Training == other.Training && v.Obstacle == other.Obstacle && v.Speaks == other.Speaks &&
-		slices.Equal(v.Peers, other.Peers)
+		v.Total == other.Total && slices.Equal(v.Peers, other.Peers)
 }
 
 // Linked reports a new link, which replaces any earlier one to that peer.

@@ -157,9 +157,7 @@ func (m *Machine) worthOf(receiver *link) protocol.Duration {
 	if !m.mustShare() { // the exchange may take half of that; see stepcost.Pays
 		saved /= 2
 	}
-	step := m.self.Head.Step
-	total := cmp.Or(m.self.Offer.Total, 2*step+retrySteps) // a loop without one is taken to be half-way
-	return boundedTime(saved * float64(total-min(step, total)))
+	return boundedTime(saved * float64(m.stepsLeft()))
 }
 
 // keepsSums reports whether the log keeps the sums since the state of a delivery. Unless the run waits, they may add a

@@ -110,6 +110,13 @@ func (m *Machine) combinedSpeed() (speed float64) {
 	return speed
 }
 
+// stepsLeft returns the steps until the run ends. A run without a known end is taken to be half-way.
+func (m *Machine) stepsLeft() uint64 {
+	step := m.self.Head.Step
+	total := cmp.Or(m.view.Total, m.self.Offer.Total, 2*step+retrySteps)
+	return total - min(step, total)
+}
+
 // judge is called by a leader that has the sum of a plan.
 func (m *Machine) judge(p *Plan, r Review) {
 	hasRival := m.find(func(l *link) bool { return l != m.self && l.Plan != nil && !l.silent }) != nil
@@ -138,7 +145,7 @@ func (m *Machine) retriesInVain() bool {
 func (m *Machine) judgeSpeed(p *Plan) {
 	whole, offer, v := m.fastestStep(), m.self.Offer, &m.verdict
 	took := float64(m.usualTime(p)) / float64(whole)
-	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took)
+	pays, _ := stepcost.Pays(p.division(offer), offer.MicroBatches, len(p.Members), took, m.stepsLeft())
 	isSlower, isFarOff := took > maxSlowness, took > farSlowness
 	if offer.Calls { // its short steps may lose less than its long ones save
 		v.balance.add(m.now.Sub(m.round.opened), m.loneStep())
