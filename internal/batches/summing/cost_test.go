@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/batches/gradient"
+	"github.com/starling-ml/starling/internal/batches/stepcost"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -44,6 +45,38 @@ func TestRowsShortenAStepUnlessCallsCostMore(t *testing.T) {
 		}
 		if took[1] > took[0].Times(want.ratio) {
 			t.Errorf("with calls of %v, micro-batches and rows take %v", call, took)
+		}
+	}
+}
+
+// Noise decides the call share while the portions differ little, so peers of one speed may report any two.
+func TestTheBoundOnTheCallShareDoesNotMakeATrainerLookFaster(t *testing.T) {
+	const rows, taskTime = 48, protocol.Second
+	for _, c := range []struct {
+		callShares [2]float64
+		had        [2]int // in taskTime each
+		want       [2]int
+	}{
+		{[2]float64{0.95, 0.01}, [2]int{24, 24}, [2]int{24, 24}},
+		{[2]float64{0.1, 0.8}, [2]int{24, 24}, [2]int{24, 24}},
+		{[2]float64{0.95, 0.1}, [2]int{42, 6}, [2]int{42, 6}},
+	} {
+		m := New(Config{Self: "a"})
+		m.self.Last = &Entry{}
+		peers := []*link{{id: 1}, {id: 2}}
+		for i, l := range peers {
+			l.Offer = Offer{MicroBatches: 1, Rows: rows, Splits: true, Calls: true}
+			l.CallShare = c.callShares[i]
+			l.Cost.Work = taskTime.Times(1 / (l.CallShare + (1-l.CallShare)*float64(c.had[i])/rows))
+			m.self.Last.Plan.Terms = append(m.self.Last.Plan.Terms, Task{Peer: l.id, Range: Range{Count: c.had[i]}})
+		}
+		step := stepcost.Step{Batch: stepcost.Batch{Parts: rows}, Layout: peers[0].Offer.layout()}
+		trainers, _ := m.trainersOf(peers)
+		for _, trainer := range trainers {
+			step.Peers = append(step.Peers, stepcost.Peer{Trainer: trainer})
+		}
+		if p := step.Choose().Portions; [2]int{p[0].Count, p[1].Count} != c.want {
+			t.Errorf("%+v: got %+v", c, p)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (m *Machine) trainersOf(peers []*link) (trainers []stepcost.Trainer, isTime
 		t := l.trainer()
 		t.Work = cmp.Or(t.Work, slowest, untimedWork)
 		if (m.config.Forced || l.Offer.timesWhole()) && t.MicroBatches == 1 {
-			t.CallShare = min(t.CallShare, forcedCallShare)
+			t = withBoundedCalls(t, max(m.lastFraction(l), 1/float64(len(peers))))
 		}
 		if l.At != m.self.Head && l.isBackup() { // it must first finish a task that the last sum has not needed
 			t.Fixed += t.Work.Times(float64(l.Doing.Count) / float64(l.Offer.Parts()))
@@ -37,6 +37,25 @@ func (m *Machine) trainersOf(peers []*link) (trainers []stepcost.Trainer, isTime
 		trainers = append(trainers, t)
 	}
 	return trainers, slowest > 0
+}
+
+// withBoundedCalls applies forcedCallShare to a trainer, and keeps the time of one fraction of the batch. Its Work
+// follows from its tasks and its call share, so a lower share alone would make those tasks look shorter than they were.
+func withBoundedCalls(t stepcost.Trainer, fraction float64) stepcost.Trainer {
+	if t.CallShare > forcedCallShare {
+		shareWith := func(callShare float64) float64 { return callShare + float64((1-callShare)*fraction) }
+		t.Work = t.Work.Times(shareWith(t.CallShare) / shareWith(forcedCallShare))
+		t.CallShare = forcedCallShare
+	}
+	return t
+}
+
+// lastFraction returns the share of the last batch that a peer has trained.
+func (m *Machine) lastFraction(l *link) float64 {
+	if m.self.Last == nil {
+		return 0
+	}
+	return min(float64(m.self.Last.Plan.partsOf(l.id))/float64(max(l.Offer.Parts(), 1)), 1)
 }
 
 // nextBatch returns the batch of the next sum, and reports whether the leader knows enough to divide it.
