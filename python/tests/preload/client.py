@@ -6,14 +6,15 @@ import signal
 import socket
 import sys
 
-# The script joins this process group, and so receives these signals itself.
-for number in signal.SIGINT, signal.SIGTERM:
-    signal.signal(number, signal.SIG_IGN)
-
 with socket.socket(socket.AF_UNIX) as server:
     server.connect(sys.argv[1])
     socket.send_fds(server, [b"."], [0, 1, 2])
     server.sendall(marshal.dumps((sys.argv[2:], dict(os.environ), os.getcwd(), os.getpgrp())))
+    # Once the script has joined this process group, it receives these signals itself. Until then they end the client.
+    server.recv(1)
+    for number in signal.SIGINT, signal.SIGTERM:
+        signal.signal(number, signal.SIG_IGN)
+    server.sendall(b".")
     code = int(server.recv(16))
 if code < 0:
     if -code != signal.SIGKILL:

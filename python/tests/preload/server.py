@@ -37,7 +37,9 @@ def supervise(client, script):
     """Send the script's exit code to the client, or kill the script if the client is killed."""
 
     def kill():
-        client.recv(1)
+        hangup = select.poll()
+        hangup.register(client, select.POLLHUP)  # the script reads what the client sends
+        hangup.poll()
         with suppress(ProcessLookupError):  # the client also ends when it has the exit code
             os.kill(script, signal.SIGKILL)
 
@@ -48,18 +50,31 @@ def supervise(client, script):
         os._exit(0)
 
 
+def join(client, group):
+    """Join the client's process group, and wait until the client leaves that group's signals to this process."""
+    with suppress(OSError):
+        os.setpgid(0, group)
+        client.sendall(b".")
+        if client.recv(1):
+            return
+    os._exit(1)  # a signal has ended the client
+
+
 def replace(client):
     """Return in a fork that has the client's surroundings and its own random numbers."""
     _, files, _, _ = socket.recv_fds(client, 1, 3)
-    with client.makefile("rb") as request:
-        arguments, environment, folder, group = marshal.load(request)
+    try:
+        with client.makefile("rb") as request:
+            arguments, environment, folder, group = marshal.load(request)
+    except EOFError:  # a signal has ended the client
+        os._exit(1)
     if script := os.fork():
         supervise(client, script)
+    join(client, group)
     client.close()
     for standard, file in enumerate(files):
         os.dup2(file, standard)
         os.close(file)
-    os.setpgid(0, group)
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment)
