@@ -19,6 +19,7 @@ type link struct {
 	listening
 
 	told     Status       // of this peer
+	control  []Message    // small messages that wait for the end of the machine's step
 	queue    []Message    // bulk messages that wait for the window
 	inFlight int          // those that await Sent
 	offered  map[Key]bool // the chunks of the current round that were queued
@@ -192,14 +193,20 @@ func (m *Machine) handleSent(to protocol.Peer) {
 	}
 }
 
-// flush sends this peer's status if it has changed, and as many bulk messages as the window allows. If that leaves the
-// link without a message for as long as this peer has promised, it repeats the status.
+// flush sends this peer's status if it has changed, the control messages, and as many bulk messages as the window
+// allows. If that leaves the link without a message for as long as this peer has promised, it repeats the status.
+//
+// No other function sends. A peer ignores all other messages until a status has listed the link, so that comes first.
 func (m *Machine) flush(l *link) {
 	if status := m.statusFor(l); l.told != status && slices.Contains(items(m.self.Links), l.id) {
 		l.told = status
 		l.speaking.speak(m.now)
 		m.emit(Send{To: l.name, Message: l.told})
 	}
+	for _, message := range l.control {
+		m.emit(Send{To: l.name, Message: message})
+	}
+	l.control = nil
 	for l.inFlight < window {
 		message := m.nextBulk(l)
 		if message == nil {

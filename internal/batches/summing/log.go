@@ -165,7 +165,7 @@ func (m *Machine) catchUp(source *link) bool {
 	isSent := isMember && head.Step >= m.log.gapUntil && m.find(isSilentOwner) == nil
 	if !isSent && !source.isAsked {
 		source.isAsked = true
-		m.emit(Send{To: source.name, Message: Ask{Parent: head, Only: m.lacking(entry)}})
+		source.control = append(source.control, Ask{Parent: head, Only: m.lacking(entry)})
 	}
 	return false
 }
@@ -193,7 +193,7 @@ func (m *Machine) serve(l *link, ask Ask) {
 	if len(l.queue) > maxBacklog*len(r.sum) {
 		r = record{}
 	}
-	m.emit(Send{To: l.name, Message: Answer{Parent: ask.Parent, Entry: r.Entry}})
+	l.control = append(l.control, Answer{Parent: ask.Parent, Entry: r.Entry})
 	for i, data := range r.sum {
 		if _, isAsked := slices.BinarySearch(ask.Only, i); !isAsked && len(ask.Only) > 0 {
 			continue

@@ -44,6 +44,29 @@ func TestNoFaultStallsTheSumsOrCountsAPartTwice(t *testing.T) {
 	}
 }
 
+// After a long pause, an agent drops its neighbours from its view, and may have new links before they are back in it.
+func TestAPeerCatchesUpIfItsLinksReturnBeforeItsView(t *testing.T) {
+	const pause = 3 * protocol.Second
+	for seed := range testkit.Scale[uint64](8, 500) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			n := newNetwork(t, seed, 2+int(seed%3), true)
+			paused, others := n.peers[0], n.peers[1:]
+			n.after(protocol.Second+n.upTo(protocol.Second), func() {
+				n.when(func() bool { return paused.self.Phase == Working }, func() {
+					n.freeze(paused, pause)
+					for _, q := range others {
+						n.cut(paused, q)
+					}
+					n.after(pause, func() { n.forget(paused, partTime/2, others...) })
+				})
+			})
+			n.run()
+			n.requireMissed(0)
+		})
+	}
+}
+
 func TestHealthyPeersTrainOneTaskInEachStepAndCopyNothing(t *testing.T) {
 	for _, repeats := range []bool{false, true} {
 		n := newNetwork(t, 1, 3, repeats)

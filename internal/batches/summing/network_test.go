@@ -212,6 +212,21 @@ func (n *network) cut(p, q *testPeer) {
 	}
 }
 
+// forget takes some peers out of a peer's view for a while. They open new links at once, and send their statuses.
+func (n *network) forget(p *testPeer, length protocol.Duration, others ...*testPeer) {
+	whole, view, closedLinks := p.view, p.view, n.closesLinks
+	for _, q := range others {
+		view.Peers = filter(view.Peers, func(name protocol.Peer) bool { return name != q.name })
+	}
+	n.closesLinks = true
+	n.stepNow(p, view)
+	n.closesLinks = closedLinks
+	for _, q := range others {
+		n.link(p, q)
+	}
+	n.after(length, func() { n.step(p, whole) })
+}
+
 func (n *network) kill(p *testPeer) {
 	p.dead = true
 	for _, q := range n.peers {
@@ -239,7 +254,12 @@ func (n *network) drawFaults(count int, within, longest protocol.Duration) {
 			func() { p.delay = length },
 			func() { n.freeze(p, length) },
 			func() { n.kill(n.peers[max(pair[0], 1)]) },
-		}[n.random.IntN(5)]
+			func() {
+				if keepsOne := len(p.view.Peers) > 1; keepsOne && len(p.view.Peers) == len(n.peers)-1 && !p.frozen {
+					n.forget(p, length, q)
+				}
+			},
+		}[n.random.IntN(6)]
 		n.after(n.upTo(within), fault)
 	}
 }
@@ -315,6 +335,8 @@ func (n *network) send(p, q *testPeer, m Message) {
 				n.repetitions++
 			}
 			l.status = status
+		} else if !slices.Contains(items(l.status.Links), q.self.id) {
+			n.t.Errorf("%s ignores the %T of %s, which comes before a status that lists their link", q.name, m, p.name)
 		}
 		if c, ok := decoded.(Copy); ok && n.pieceTime > 0 {
 			decoded = n.sendPiece(l, c)
