@@ -299,7 +299,9 @@ func (m *Machine) review(p *Plan, members []*link) (r Review) {
 	r.AllAgree = len(unconfirmed) == 0 && b.Compared > 1
 	unconfirmed = filter(unconfirmed, func(l *link) bool { return p.partsOf(l.id) > 0 })
 	others := filter(m.group, func(l *link) bool { return l.Training && p.partsOf(l.id) == 0 && !l.Standing.IsExcluded() })
-	r.IsChecked = len(unconfirmed) == 0 || len(workers) == 1 && !outvote(others, 1)
+	// A doubted trainer may have lost a vote to peers that are now cut off.
+	winsAlone := len(workers) == 1 && !outvote(others, 1) && !m.standingOf(m.peer(workers[0])).IsDoubted()
+	r.IsChecked = len(unconfirmed) == 0 || winsAlone
 	r.Cost = m.repeatedWork(p, members)
 	return r
 }

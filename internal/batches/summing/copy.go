@@ -149,6 +149,7 @@ func (m *Machine) receiveCopy(l *link, c Copy) {
 		state, taken := p.pieces, p.taken
 		m.restartLog(c.Head)
 		m.copy.state, m.copy.taken = state, taken
+		m.trainer.checks.unconfirmed = []ID{l.id} // the state brings the donor's record
 		m.deferCopy(c.Head.Step)
 		m.countAbsence(true, maxRecords)
 	}

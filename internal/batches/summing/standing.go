@@ -13,10 +13,11 @@ import (
 
 // checks is what a peer knows about the audits of its trainer, besides the fields of its Status.
 type checks struct {
-	record    audit.Record
-	isAudited bool // an instruction of the current step has asked for a sample
-	lengths   audit.Lengths
-	refusal   string // why it must not train
+	record      audit.Record
+	unconfirmed []ID // the trainers that an audit must confirm before record.Unchecked is cleared
+	isAudited   bool // an instruction of the current step has asked for a sample
+	lengths     audit.Lengths
+	refusal     string // why it must not train
 }
 
 // measuredBlocks is the number of a gradient's blocks that lengthOf reads.
@@ -27,7 +28,7 @@ func (m *Machine) meetTrainer(b Begin) {
 	if b.Offer.Process != m.self.Offer.Process {
 		m.self.Standing = audit.Standing{}
 		m.self.Sample = nil
-		m.trainer.checks = checks{record: m.trainer.checks.record}
+		m.trainer.checks = checks{record: m.trainer.checks.record, unconfirmed: m.trainer.checks.unconfirmed}
 	}
 	if b.Record != nil {
 		m.trainer.checks.record = *b.Record
@@ -156,12 +157,7 @@ func (m *Machine) recordSum(e *Entry) {
 	if e.Review.Compared > 1 {
 		r.Audits++
 	}
-	switch {
-	case e.Review.AllAgree:
-		r.Unchecked = 0
-	case !e.Review.IsChecked:
-		r.Unchecked++
-	}
+	m.countUnchecked(e)
 	r.IsDeclared = r.IsDeclared || m.self.Offer.Declares && e.Plan.division(m.self.Offer).Rows
 	r.IsDoubted = e.Review.IsDisputed
 	for _, l := range m.group {
@@ -170,6 +166,26 @@ func (m *Machine) recordSum(e *Entry) {
 			r.HasFailed = true
 			r.Spoiled = r.Spoiled.Union(l.Standing.Spoiled)
 		}
+	}
+}
+
+// countUnchecked updates Record.Unchecked. An audit says nothing about the sums of a trainer that has left before it.
+func (m *Machine) countUnchecked(e *Entry) {
+	c := &m.trainer.checks
+	if c.record.Unchecked == 0 {
+		c.unconfirmed = nil
+	}
+	if !e.Review.IsChecked && !e.Review.AllAgree {
+		c.record.Unchecked++
+		isNew := func(id ID) bool { return !slices.Contains(c.unconfirmed, id) }
+		c.unconfirmed = append(c.unconfirmed, filter(e.Plan.workers(), isNew)...)
+	}
+	c.unconfirmed = slices.DeleteFunc(c.unconfirmed, func(id ID) bool {
+		l := m.peer(id)
+		return e.Review.AllAgree && slices.Contains(e.Plan.Members, id) || l != nil && l.Standing.Best == audit.Agrees
+	})
+	if e.Review.AllAgree && len(c.unconfirmed) == 0 {
+		c.record.Unchecked = 0
 	}
 }
 

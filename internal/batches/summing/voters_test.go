@@ -121,7 +121,17 @@ func TestAWrongTrainerNeverCountsHoweverSlowTheOthersAre(t *testing.T) {
 }
 
 func TestNoFaultHidesTheSumsOfAWrongTrainerOrHoldsUpAVote(t *testing.T) {
+	const (
+		diesBeforeAudit = 173 // the wrong trainer takes steps by itself, and the others then agree without it
+		isCutOff        = 180 // it loses a vote, and then its link to the speaker
+	)
+	seeds := []uint64{diesBeforeAudit, isCutOff}
 	for seed := range testkit.Scale[uint64](12, 240) {
+		if !slices.Contains(seeds, seed) {
+			seeds = append(seeds, seed)
+		}
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			method := []Auditing{RepeatsPiece, RepeatsPiece, TrainsWhole}[seed%3]
