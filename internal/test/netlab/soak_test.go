@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -130,7 +131,12 @@ func (s *soak) begin(hosts int, r rounding) {
 		"--", "python3", s.script, strconv.Itoa(s.steps), secondsPerRow,
 	})
 	s.launcher = s.start(s.command...)
-	s.t.Cleanup(func() { s.keepLogs(s.t.ArtifactDir()) })
+	s.t.Cleanup(func() {
+		if s.t.Failed() {
+			s.logStacks()
+		}
+		s.keepLogs(s.t.ArtifactDir())
+	})
 	s.awaitTraining("the run has begun", s.members...)
 	s.begun = time.Now()
 }
@@ -227,6 +233,22 @@ func (s *soak) sleep(d time.Duration) {
 
 // output returns what all launchers of the run have printed.
 func (s *soak) output() string { return s.earlier + s.launcher.output() }
+
+// logStacks makes the scripts and then the agents write their stacks to their logs, which ends the agents.
+func (s *soak) logStacks() {
+	for _, h := range s.servers {
+		for _, pid := range h.pids(scriptRole) {
+			syscall.Kill(pid, syscall.SIGUSR1) // see testdata/tallied.py
+		}
+	}
+	time.Sleep(time.Second)
+	for _, h := range s.servers {
+		for _, pid := range h.pids(agentRole) {
+			syscall.Kill(pid, syscall.SIGQUIT)
+		}
+	}
+	time.Sleep(time.Second)
+}
 
 // keepLogs copies the output of the launchers and the peers, and the samples of memory and disk use, to a folder.
 func (s *soak) keepLogs(dir string) {

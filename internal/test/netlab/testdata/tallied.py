@@ -4,6 +4,8 @@ The model has frozen layers with an adapter, and a tally with one parameter for 
 its parameter. Running this file writes the frozen model to the folder base.
 """
 
+import faulthandler
+import signal
 import sys
 import time
 from pathlib import Path
@@ -62,6 +64,7 @@ class Model(transformers.PreTrainedModel):
 
 def load():
     """Return the model, its optimizer and their schedule."""
+    faulthandler.register(signal.SIGUSR1)  # a soak that fails asks for the stacks
     torch.set_num_threads(1)  # all hosts share the cores of one machine
     transformers.set_seed(1)
     adapter = peft.LoraConfig(r=2, lora_alpha=2, target_modules=r"layers\.\d\.0", modules_to_save=["head", "tally"])
